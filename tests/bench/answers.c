@@ -1,6 +1,5 @@
 #include "answers.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -75,8 +74,13 @@ enum answer_state answer_http(const char *bytes, size_t size, struct answer *ret
     if (after > end) {
         return ANSWER_PARTIAL;
     }
-    *ret_answer =
-        (struct answer){.size = (size_t)(after - bytes), .status = status, .least = INT64_MAX};
+    const char *connection = field(fields, blank + 2, "connection");
+    *ret_answer = (struct answer){
+        .size = (size_t)(after - bytes),
+        .status = status,
+        .least = INT64_MAX,
+        .closes = connection && strncasecmp(connection + strspn(connection, " "), "close", 5) == 0,
+    };
     return ANSWER_WHOLE;
 }
 

@@ -4,6 +4,7 @@
 #ifndef QUORATE_TESTS_BENCH_ANSWERS_H
 #define QUORATE_TESTS_BENCH_ANSWERS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -17,6 +18,7 @@ struct answer {
     size_t size;   /* bytes it takes */
     int status;    /* HTTP: the status code; RESP: 200, 404 for a null, 500 for an error */
     int64_t least; /* RESP: the least integer among the replies; INT64_MAX if there is none */
+    bool closes;   /* HTTP: the server ends the connection after it */
 };
 
 /* Reads one HTTP/1.1 response, with Content-Length, chunked or without a body by its status, from

@@ -1,7 +1,8 @@
-"""A bank next to a feed that asks for ten times what the cluster can take. See README.md.
+"""A bank next to a feed that asks for ten times what the cluster can take, or next to the cluster's
+own work. See README.md.
 
 The bank sends 100 transfers and 100 strong reads a second with the default timeout, to the same
-proxy as the feed. Exit status: 0, or 1 if the bank has missed a goal.
+proxy as the feed. Exit status: 0, or 1 if a goal was missed.
 """
 import argparse
 import concurrent.futures
@@ -11,20 +12,28 @@ import os
 import pathlib
 import random
 import resource
+import statistics
 import tempfile
 import time
 import typing
 
 import generators
-import transfers
-from large_site import proc_number
-from systems import ROOT, fill, http_request, prepare, quorate_cluster, write_requests
+import postgres
+from flood_disks import Disks
+from flood_site import BANK_RATE, LINES, Result, Site
+from flood_work import WORK
+from report import markdown_table
+from systems import BIN, fill, http_request, prepare, write_requests
 
-ACCOUNTS, BANK_RATE, POSTS, BATCH_LINES = 1000, 100, 50000, 200
-NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas", "timeout_ms": 1000},
-              {"id": 2, "name": "social", "kind": "crdt", "timeout_ms": 1000}]
-LINES = [f"Content-Type: {transfers.LINES}"]
-Result: typing.TypeAlias = dict[str, typing.Any]
+POSTS, BATCH_LINES = 50000, 200
+PHASE_SECONDS = 10  # The measurements before a flood take at most this long.
+SLICE_SECONDS = 3  # The cluster's own work is measured in slices, and the worst one counts.
+OURS, OTHER, POSTGRES = "Quorate", "--against", "PostgreSQL"
+Figures: typing.TypeAlias = dict[str, float]
+COLUMNS = {"failed": "bank: failed", "rest": "transfers' p99 in ms: alone", "p99": "beside",
+           "reads": "reads' p99", "alone": "feed a second: alone", "beside": "beside the bank",
+           "flood": "in the flood", "closed": "its connections: closed", "broken": "broken",
+           "seconds": "work: s", "node": "MiB: node", "proxy": "proxy"}
 
 
 def small_writes() -> typing.Iterator[bytes]:
@@ -82,97 +91,186 @@ FEEDS = {"small": Feed(small_writes, (64, 512), 10000),
          "listings": Feed(listings, (4, 16), 2000),
          "homes": Feed(home_feeds, (4, 32), 2000, ("--body", '"timeline"')),
          "gets": Feed(feeds_and_gets, (4, 32), 2000)}
+# These are the same floods for PostgreSQL. Its values come from a table, not over the network.
+POSTGRES_FEEDS = {
+    "small": "\\set user random(0, 9999)\ninsert into posts(author, body) "
+             "select :user, body from samples where size = 200;",
+    "large": "\\set photo random(0, 99)\ninsert into photos select :photo, body from samples "
+             "where size = 1048576 on conflict (id) do update set body = excluded.body;"}
+POSTGRES_TABLES = """
+create table samples(size int, body bytea);
+create table posts(author int, id bigserial, body bytea, primary key (author, id));
+create table photos(id int primary key, body bytea);
+insert into samples select size, substr(string_agg(sha256(int4send(i)), ''), 1, size)
+    from unnest(array[200, 1048576]) size, generate_series(1, 32768) i group by size;
+"""
+POSTGRES_TRANSFER = ("\\set payer random(0, 499)\n\\set payee random(500, 999)\nselect transfer("
+                     "gen_random_uuid(), array[:payer, :payee]::int[], array[-1, 1]);")
+POSTGRES_CLIENTS = 48  # of the bank, and of the flood
 
 
-def bank_transfers(count: int) -> typing.Iterator[bytes]:
-    for number in range(count):
-        payer, payee = random.sample(range(ACCOUNTS), 2)
-        yield http_request("POST", "/v1/batch?atomic=1", transfers.lines(
-            {"op": "add", "key": f"account-{payer}", "by": -1},
-            {"op": "add", "key": f"account-{payee}", "by": 1}),
-            [*LINES, f'Idempotency-Key: "{time.time_ns()}-{number}"'])
-
-
-class Site:
-    """A cluster with default settings, its bank, and the files of their requests."""
-
-    def __init__(self, cluster: typing.Any, seconds: int) -> None:
-        self.cluster, self.seconds = cluster, seconds
-        self.port = cluster.proxies[0].http_port
-        self.reads = write_requests(cluster.folder / "reads", (
-            http_request("GET", f"/v1/kv/bank/account-{number}") for number in range(ACCOUNTS)))
-        fill(self.port, (http_request("PUT", f"/v1/kv/bank/account-{number}?timeout=30s", b"0")
-                         for number in range(ACCOUNTS)))
-
-    def measure(self, *feed: object) -> tuple[Result, Result, Result]:
-        """Returns the results of the transfers, of the reads, and of the feed if there is one."""
-        moves = write_requests(self.cluster.folder / "transfers",
-                               bank_transfers(4 * BANK_RATE * self.seconds))
-        bank = self.seconds, 64, "--rate", BANK_RATE
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            moved = pool.submit(generators.load, self.port, moves, *bank, "--sequential")
-            read = pool.submit(generators.load, self.port, self.reads, *bank)
-            time.sleep(0.2)  # The bank has its connections before the flood begins.
-            fed = generators.load(self.port, *feed) if feed else {}
-            return moved.result(), read.result(), fed
-
-    def memory(self) -> int:
-        """Returns the most MiB that a node has ever had resident, its program's pages included."""
-        return max(proc_number(node, "status", "VmHWM") for node in self.cluster.nodes) >> 10
-
-
-def count_failed(*results: Result) -> int:
-    return sum(one["refused"] + one["broken"] + one["unanswered"] for one in results)
-
-
-def run_flood(site: Site, name: str) -> bool:
-    """Prints one row of the table, and returns whether the bank has met its goals."""
-    feed, seconds = FEEDS[name], site.seconds
+def fill_for(feed: Feed, port: int) -> None:
     if feed.requests in (listings, feeds_and_gets):
-        fill(site.port, (http_request("PUT", f"/v1/kv/social/post%2F{number:06}?timeout=30s",
-                                      os.urandom(150).hex().encode()) for number in range(POSTS)))
+        fill(port, (http_request("PUT", f"/v1/kv/social/post%2F{number:06}?timeout=30s",
+                                 os.urandom(150).hex().encode()) for number in range(POSTS)))
     if feed.requests in (home_feeds, feeds_and_gets):
-        fill(site.port, (http_request("POST", f"/v1/timelines/social/u{number % 10000}?timeout=30s",
-                                      os.urandom(70).hex().encode()) for number in range(POSTS)))
-    requests = write_requests(site.cluster.folder / "feed", feed.requests())
-    rest = site.measure()[0]
-    best = max(site.measure(requests, seconds, clients, *feed.options)[2]["succeeded"]
-               for clients in feed.polite)
-    moved, read, fed = site.measure(requests, seconds, feed.connections, *feed.options,
-                                    "--rate", 10 * best // seconds)
-    time.sleep(1)
-    after = site.measure()
-    alone = max(generators.load(site.port, requests, seconds, clients, *feed.options)["succeeded"]
-                for clients in feed.polite)
-    failed = count_failed(moved, read) / (2 * BANK_RATE * seconds)
-    p99s = [f"{one['p99_us'] / 1000:.0f}" for one in (rest, moved, after[0], read)]
-    print(f"| {name} | {failed:.2%} | {p99s[0]}, **{p99s[1]}**, {p99s[2]} | {p99s[3]}",
-          f"{alone / seconds:,.0f}, {best / seconds:,.0f}",
-          f"{(fed['succeeded'] + fed['refused']) / best:.0%}, {fed['succeeded'] / best:.0%}",
-          f"{site.memory()} |", sep=" | ", flush=True)
-    slowest = max(5 * rest["p99_us"], 100000)
-    return (failed <= 0.001 and max(moved["p99_us"], read["p99_us"]) <= slowest
-            and count_failed(*after[:2]) == 0)
+        fill(port, (http_request("POST", f"/v1/timelines/social/u{number % 10000}?timeout=30s",
+                                 os.urandom(70).hex().encode()) for number in range(POSTS)))
+
+
+def measure_feed(site: Site, feed: Feed, seconds: int) -> Figures:
+    """The feed runs without a pause from its warm-up on, so the store is compacting throughout."""
+    phase = min(seconds, PHASE_SECONDS)
+    fill_for(feed, site.port)
+    requests = write_requests(site.folder / "feed", feed.requests())
+    rest = site.measure(phase)[0]
+    generators.load(site.port, requests, phase, feed.polite[-1], *feed.options)
+    alone = beside = 0.0
+    for clients in feed.polite:
+        polite = requests, phase, clients, *feed.options
+        alone = max(alone, generators.load(site.port, *polite)["succeeded"] / phase)
+        beside = max(beside, site.measure(phase, *polite)[2]["succeeded"] / phase)
+    moved, read, fed = site.measure(seconds, requests, seconds, feed.connections, *feed.options,
+                                    "--rate", max(1, int(10 * beside)))
+    return {"rest": rest["p99_us"] / 1000, "p99": moved["p99_us"] / 1000,
+            "reads": read["p99_us"] / 1000, "alone": alone, "beside": beside,
+            "flood": fed["succeeded"] / seconds, "closed": fed["closed"], "broken": fed["broken"]}
+
+
+def measure_work(site: Site, name: str, seconds: int) -> Figures:
+    """The work is repeated until the bank has been measured beside it for so long."""
+    def timed(work: typing.Callable[[], object]) -> float:
+        began = time.monotonic()
+        work()
+        return time.monotonic() - began
+
+    rest = site.measure(min(seconds, PHASE_SECONDS))[0]
+    slices, took = list[tuple[Result, Result, Result]](), []
+    while len(slices) * SLICE_SECONDS < seconds:
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            work = pool.submit(timed, WORK[name](site))
+            slices.append(site.measure(SLICE_SECONDS))
+            while not work.done():
+                slices.append(site.measure(SLICE_SECONDS))
+        took.append(work.result())
+    return {"rest": rest["p99_us"] / 1000, "seconds": statistics.median(took),
+            "p99": max(one[0]["p99_us"] for one in slices) / 1000,
+            "reads": max(one[1]["p99_us"] for one in slices) / 1000}
+
+
+def measure_quorate(disks: Disks, programs: pathlib.Path, name: str, seconds: int) -> Figures:
+    site = Site(disks, programs)
+    with site:
+        figures = (measure_feed(site, FEEDS[name], seconds) if name in FEEDS
+                   else measure_work(site, name, seconds))
+        node, proxy = site.peak_mib()
+    return {**figures, "failed": site.failed, "node": node, "proxy": proxy}
+
+
+def measure_postgres(disks: Disks, name: str, seconds: int) -> Figures:
+    """Its transfers have no timeout, so none fails."""
+    phase, feed = min(seconds, PHASE_SECONDS), POSTGRES_FEEDS[name]
+    theirs = postgres.Postgres({"primary": disks.make(), "standby": disks.make()})
+    try:
+        theirs.start()
+        theirs.ask(POSTGRES_TABLES)
+        bank = POSTGRES_TRANSFER, POSTGRES_CLIENTS, BANK_RATE
+        rest = theirs.measure_p99_ms(*bank, phase)
+        alone = theirs.measure(feed, POSTGRES_CLIENTS, phase)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            moved = pool.submit(theirs.measure_p99_ms, *bank, seconds)
+            time.sleep(0.2)  # The bank has its connections before the flood begins.
+            fed = theirs.measure(feed, POSTGRES_CLIENTS, seconds)
+        return {"rest": rest, "p99": moved.result(), "alone": alone, "flood": fed}
+    finally:
+        theirs.remove()
+
+
+def find_misses(name: str, runs: dict[str, list[Figures]], mb_per_s: int | None) -> list[str]:
+    """Judges the medians of the rounds. `mb_per_s` is None if the nodes share a disk."""
+    def median(figure: str, system: str = OURS) -> float:
+        return statistics.median(one[figure] for one in runs[system])
+
+    p99, is_bulk = median("p99"), name == "large" or name in WORK
+    goals = {"no request of the bank fails": not any(one["failed"] for one in runs[OURS])}
+    if not is_bulk:
+        goals["the p99 is within 100 ms"] = max(p99, median("reads")) <= 100
+    elif mb_per_s:
+        goals["the p99 is within three times its value alone, plus the time for 8 MiB"] = (
+            p99 <= 3 * median("rest") + (8 << 20) / mb_per_s / 1000)
+    elif name in FEEDS and OTHER in runs:
+        goals["the p99 is a third of the other release's"] = 3 * p99 <= median("p99", OTHER)
+    if mb_per_s and POSTGRES in runs:
+        goals["the p99 is below PostgreSQL's"] = p99 < median("p99", POSTGRES)
+    if name in FEEDS:
+        goals["the feed keeps two thirds"] = 3 * median("beside") >= 2 * median("alone")
+    if name in FEEDS and OTHER in runs:
+        goals["alone, the feed has 95 % of the other release's rate"] = (
+            median("alone") >= 0.95 * median("alone", OTHER))
+    return [f"{name}: {goal}" for goal, is_met in goals.items() if not is_met]
+
+
+def format_range(runs: list[Figures], figure: str) -> str:
+    values = sorted(one[figure] for one in runs if figure in one)
+    return " to ".join(dict.fromkeys(f"{value:,.0f}" for value in values[:1] + values[-1:]))
+
+
+def parse_arguments(words: list[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="run --flood", description=__doc__)
+    floods = [*FEEDS, *WORK]
+    parser.add_argument("--only", nargs="+", choices=floods, default=floods, metavar="FLOOD",
+                        help=f"of {', '.join(floods)} (all)")
+    parser.add_argument("--seconds", type=int, default=10, help="of each flood (10)")
+    parser.add_argument("--rounds", type=int, default=1, help="of each flood and system (1)")
+    parser.add_argument("--disks", choices=("shared", "simulated", "ext4"), default="shared",
+                        help="the disk of --folder for all; or for each server one in memory, "
+                             "simulated or as ext4 on a throttled loop device, which needs root "
+                             "(shared)")
+    parser.add_argument("--mb-per-second", type=int, default=125, help="of such a disk (125)")
+    parser.add_argument("--sync-ms", type=int, default=1, help="of a simulated disk (1)")
+    parser.add_argument("--against", type=pathlib.Path, metavar="FOLDER",
+                        help="also measure the programs in it, such as those of the last release")
+    parser.add_argument("--postgres", action="store_true",
+                        help=f"also measure PostgreSQL, beside {' and '.join(POSTGRES_FEEDS)}")
+    parser.add_argument("--folder", type=pathlib.Path, default=pathlib.Path("/var/tmp"),
+                        help="on the disk to measure, and open to PostgreSQL's user (/var/tmp)")
+    arguments = parser.parse_args(words)
+    if min(arguments.seconds, arguments.rounds, arguments.mb_per_second) < 1:
+        parser.error("--seconds, --rounds and --mb-per-second must be at least 1")
+    if arguments.disks == "ext4" and os.geteuid() != 0:
+        parser.error("--disks ext4 needs root; --disks simulated does not")
+    if arguments.against and not (arguments.against / "quorate-node").exists():
+        parser.error(f"--against: {arguments.against} has no quorate-node")
+    return arguments
 
 
 def main(words: list[str]) -> int:
-    parser = argparse.ArgumentParser(prog="run --flood", description=__doc__)
-    parser.add_argument("--only", nargs="+", choices=FEEDS, default=list(FEEDS), metavar="FEED",
-                        help=f"of {', '.join(FEEDS)} (all)")
-    parser.add_argument("--seconds", type=int, default=10, help="of each measurement (10)")
-    parser.add_argument("--folder", type=pathlib.Path, default=ROOT / "build",
-                        help="on the disk to measure (build)")
-    arguments = parser.parse_args(words)
+    arguments = parse_arguments(words)
     prepare()
+    if arguments.postgres and not postgres.PROGRAMS:
+        raise SystemExit("PostgreSQL is missing: apt install postgresql")
     arguments.folder.mkdir(exist_ok=True)
     tempfile.tempdir = str(arguments.folder.resolve())
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    print("| flood | bank: failed | transfers' p99 in ms: before, during, after | reads' p99 "
-          "| feed's best rate: alone, beside the bank | of that, in the flood: sent, done "
-          "| MiB of a node |\n|---" + "|--:" * 6 + "|")
-    met = []
+    programs = {OURS: BIN, **({OTHER: arguments.against.resolve()} if arguments.against else {})}
+    lines, misses = [], []
     for name in arguments.only:
-        with quorate_cluster.Cluster(namespaces=NAMESPACES,
-                                     node_settings="memory_bytes = 536870912;") as cluster:
-            met.append(run_flood(Site(cluster, arguments.seconds), name))
-    return 0 if all(met) else 1
+        has_postgres = arguments.postgres and name in POSTGRES_FEEDS
+        systems = [*programs, *([POSTGRES] if has_postgres else [])]
+        runs: dict[str, list[Figures]] = {system: [] for system in systems}
+        # The systems take turns, so that a slow minute hits all of them.
+        for system in systems * arguments.rounds:
+            with Disks(arguments.disks, arguments.mb_per_second, arguments.sync_ms) as disks:
+                figures = (measure_postgres(disks, name, arguments.seconds) if system == POSTGRES
+                           else measure_quorate(disks, programs[system], name, arguments.seconds))
+            runs[system].append(figures)
+            print(f"{name}, {system}:", *(f"{what}={value:.0f}" for what, value in figures.items()),
+                  flush=True)
+        lines += [[name, system, *(format_range(runs[system], figure) for figure in COLUMNS)]
+                  for system in systems]
+        misses += find_misses(name, runs,
+                              None if arguments.disks == "shared" else arguments.mb_per_second)
+    print(markdown_table(["flood", "system", *COLUMNS.values()], lines, True))
+    for miss in misses:
+        print(f"MISSED: {miss}")
+    return 1 if misses else 0

@@ -8,7 +8,8 @@
  *   - Redis: several commands a request (SET and WAIT), which redis-benchmark cannot do.
  *
  * Requests come ready made from a file (requests.h), so that no system costs the generator more
- * than another. Prints one line of JSON.
+ * than another. Prints one line of JSON. It counts connections that the server ended after an
+ * answer as `closed`, and those that ended otherwise as `broken`. Both are made anew.
  */
 #include <argp.h>
 #include <arpa/inet.h>
@@ -39,7 +40,7 @@ static struct {
 } options = {.connections = 64, .seconds = 1, .replies = 1, .expect = 2};
 
 struct connection {
-    int fd; /* -1: broken */
+    int fd; /* -1: closed */
     size_t number, turns, sent;
     struct request *request; /* under way; NULL: idle */
     uint64_t since;
@@ -57,7 +58,7 @@ static struct {
     bool preparing;
     uint64_t start, end, due, sent;
     struct samples samples;
-    size_t answered, succeeded, refused, broken, unanswered, wrapped, prepared;
+    size_t answered, succeeded, refused, broken, closed, unanswered, wrapped, prepared;
     uint64_t chance;
 } load;
 
@@ -66,15 +67,12 @@ static void make_idle(struct connection *connection)
     load.idle[(load.idle_first + load.idle_count++) % options.connections] = connection;
 }
 
-static void break_off(struct connection *connection)
+static struct connection *take_idle(void)
 {
-    if (load.preparing) {
-        errx(1, "a connection broke before the measurement");
-    }
-    close(connection->fd);
-    connection->fd = -1;
-    load.broken++;
-    load.open--;
+    struct connection *connection = load.idle[load.idle_first];
+    load.idle_first = (load.idle_first + 1) % options.connections;
+    load.idle_count--;
+    return connection;
 }
 
 static void watch(struct connection *connection, int how)
@@ -83,6 +81,46 @@ static void watch(struct connection *connection, int how)
                                 .data.ptr = connection};
     if (epoll_ctl(load.epoll, how, connection->fd, &event) != 0) {
         err(2, "epoll_ctl");
+    }
+}
+
+/* Returns false, and sets errno, if the server cannot be reached. */
+static bool connect_to_server(struct connection *connection)
+{
+    const struct sockaddr_in address = {.sin_family = AF_INET,
+                                        .sin_port = htons((uint16_t)options.port),
+                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const int on = 1;
+    connection->fd = socket(AF_INET, SOCK_STREAM, 0);
+    if (connection->fd < 0 ||
+        connect(connection->fd, (const struct sockaddr *)&address, sizeof address) != 0 ||
+        setsockopt(connection->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0) {
+        return false;
+    }
+    watch(connection, EPOLL_CTL_ADD);
+    return true;
+}
+
+/* It is made anew for its next request, so that a flood goes on when the server ends connections.
+ */
+static void disconnect(struct connection *connection)
+{
+    close(connection->fd);
+    connection->fd = -1;
+    connection->have = 0;
+    connection->blocked = false;
+}
+
+static void break_off(struct connection *connection)
+{
+    if (load.preparing) {
+        errx(1, "a connection broke before the measurement");
+    }
+    disconnect(connection);
+    load.broken++;
+    if (connection->request) {
+        connection->request = NULL;
+        make_idle(connection);
     }
 }
 
@@ -136,6 +174,12 @@ static struct request *choose(struct connection *connection)
 
 static void start(struct connection *connection, uint64_t since)
 {
+    if (connection->fd < 0 && !connect_to_server(connection)) {
+        disconnect(connection);
+        load.broken++;
+        load.open--;
+        return;
+    }
     connection->request = choose(connection);
     connection->since = since;
     connection->sent = 0;
@@ -194,9 +238,13 @@ static void finish(struct connection *connection, const struct answer *answer)
     if (options.tag_after) {
         keep_tag(connection, answer->size);
     }
-    connection->request = NULL;
     connection->have -= answer->size;
     memmove(connection->in, connection->in + answer->size, connection->have);
+    if (answer->closes || connection->sent < connection->request->size) {
+        disconnect(connection);
+        load.closed++;
+    }
+    connection->request = NULL;
     if (load.preparing) {
         if (!good) {
             errx(1, "a request before the measurement was answered %d", answer->status);
@@ -253,13 +301,15 @@ static void take(struct connection *connection)
  * do than to receive. */
 static uint64_t dispatch(uint64_t now)
 {
+    /* In a closed loop, a connection is idle before the end only if it broke. */
+    for (size_t left = options.rate == 0 && now < load.end ? load.idle_count : 0; left > 0;
+         left--) {
+        start(take_idle(), now);
+    }
     while (options.rate > 0 && load.due <= now && load.due < load.end && load.idle_count > 0) {
-        struct connection *connection = load.idle[load.idle_first];
-        load.idle_first = (load.idle_first + 1) % options.connections;
-        load.idle_count--;
         uint64_t due = load.due;
         load.due = load.start + ++load.sent * SECOND / options.rate;
-        start(connection, due);
+        start(take_idle(), due);
     }
     uint64_t next = now < load.end ? load.end : load.end + DRAIN;
     if (options.rate > 0 && load.idle_count > 0 && load.due < next) {
@@ -294,11 +344,12 @@ static void run(void)
         int count = epoll_pwait2(load.epoll, events, 256, &wait, NULL);
         for (int i = 0; i < count; i++) {
             struct connection *connection = events[i].data.ptr;
+            /* A server that refuses a body answers first, and sending the rest may then fail. */
+            if (events[i].events & ~(unsigned)EPOLLOUT) {
+                take(connection);
+            }
             if (connection->blocked) {
                 send_rest(connection);
-            }
-            if (connection->fd >= 0 && (events[i].events & ~(unsigned)EPOLLOUT)) {
-                take(connection);
             }
         }
     }
@@ -322,9 +373,6 @@ static void count_unanswered(void)
 
 static void open_connections(void)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET,
-                                  .sin_port = htons((uint16_t)options.port),
-                                  .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     load.connections = calloc(options.connections, sizeof *load.connections);
     load.idle = calloc(options.connections, sizeof(struct connection *));
     samples_init(&load.samples);
@@ -333,16 +381,10 @@ static void open_connections(void)
         err(2, "start");
     }
     for (size_t i = 0; i < options.connections; i++) {
-        struct connection *connection = &load.connections[i];
-        connection->number = i;
-        connection->fd = socket(AF_INET, SOCK_STREAM, 0);
-        int on = 1;
-        if (connection->fd < 0 ||
-            connect(connection->fd, (struct sockaddr *)&address, sizeof address) != 0 ||
-            setsockopt(connection->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0) {
+        load.connections[i].number = i;
+        if (!connect_to_server(&load.connections[i])) {
             err(1, "port %u", options.port);
         }
-        watch(connection, EPOLL_CTL_ADD);
         load.open++;
     }
 }
@@ -377,6 +419,7 @@ static void report(void)
     printf("{\"requests\": %zu, \"us\": %llu, ", load.answered, options.seconds * SECOND / 1000);
     printf("\"succeeded\": %zu, ", load.succeeded);
     samples_print(&load.samples);
+    printf(", \"closed\": %zu", load.closed);
     printf(", \"refused\": %zu, \"broken\": %zu, \"unanswered\": %zu, \"wrapped\": %zu}\n",
            load.refused, load.broken, load.unanswered, load.wrapped);
 }

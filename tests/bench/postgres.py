@@ -1,4 +1,4 @@
-"""Debian's PostgreSQL with one synchronous standby, for `run --bank` and `run --feed`."""
+"""Debian's PostgreSQL with one synchronous standby, for `run --bank`, `--feed` and `--flood`."""
 import os
 import pathlib
 import re
@@ -8,6 +8,8 @@ import subprocess
 import tempfile
 import typing
 
+from flood_disks import Disk
+from generators import percentile
 from systems import HERE, quorate_cluster
 
 PROGRAMS = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), default=None)
@@ -16,8 +18,10 @@ USER = "nobody" if os.geteuid() == 0 else None
 
 
 class Postgres:
-    def __init__(self) -> None:
+    def __init__(self, disks: dict[str, Disk] | None = None) -> None:
+        """`disks` has those of "primary" and "standby", if they are not to share the usual one."""
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="postgres-"))
+        self.disks = disks or dict.fromkeys(("primary", "standby"), Disk(self.folder, {}))
         self.ports = quorate_cluster.Ports()
         self.port, self.servers = self.ports.take(), list[subprocess.Popen[bytes]]()
         self.address = ("-h", "127.0.0.1", "-p", self.port, "-U", "bank")
@@ -36,11 +40,15 @@ class Postgres:
         return self.call("psql", *self.address, "-Atq", "-v", "ON_ERROR_STOP=1", "postgres",
                          text=sql).strip()
 
+    def data(self, name: str) -> pathlib.Path:
+        return self.disks[name].folder / name
+
     def serve(self, name: str, port: int, *settings: str) -> None:
         self.servers.append(subprocess.Popen(
-            **self.command("postgres", "-D", self.folder / name, "-p", port, "-k", "", "-h",
+            **self.command("postgres", "-D", self.data(name), "-p", port, "-k", "", "-h",
                            "127.0.0.1", "--shared_buffers=256MB", *settings),
-            stderr=subprocess.DEVNULL, preexec_fn=quorate_cluster.die_with_parent))
+            env={**os.environ, **self.disks[name].environment}, stderr=subprocess.DEVNULL,
+            preexec_fn=quorate_cluster.die_with_parent))
 
     def is_ready(self) -> bool:
         return subprocess.run(**self.command("pg_isready", "-q", *self.address),
@@ -48,11 +56,12 @@ class Postgres:
 
     def start(self) -> None:
         if USER:
-            shutil.chown(self.folder, USER)
-        self.call("initdb", "--no-sync", "-U", "bank", "-A", "trust", self.folder / "primary")
+            for folder in (self.folder, *(disk.folder for disk in self.disks.values())):
+                shutil.chown(folder, USER)
+        self.call("initdb", "--no-sync", "-U", "bank", "-A", "trust", self.data("primary"))
         self.serve("primary", self.port, "--synchronous_standby_names=*")
         quorate_cluster.wait_until(self.is_ready, 60, "PostgreSQL is ready")
-        self.call("pg_basebackup", *self.address, "-R", "-c", "fast", "-D", self.folder / "standby")
+        self.call("pg_basebackup", *self.address, "-R", "-c", "fast", "-D", self.data("standby"))
         self.serve("standby", self.ports.take())
         quorate_cluster.wait_until(
             lambda: self.ask("select sync_state from pg_stat_replication") == "sync", 60,
@@ -66,6 +75,16 @@ class Postgres:
         # There is no rate if connecting took all the time.
         rate = re.search(r"tps = ([\d.]+)", output)
         return float(rate[1]) if rate else 0.0
+
+    def measure_p99_ms(self, script: str, clients: int, rate: int, seconds: int) -> float:
+        """Runs a script so often a second. Times count from when each run was due."""
+        self.call("pgbench", *self.address, "-n", "-M", "prepared", "-f", "-", "-c", clients, "-T",
+                  seconds, "-R", rate, "-l", f"--log-prefix={self.folder}/times", "postgres",
+                  text=script)
+        (log,) = self.folder.glob("times.*")
+        times = sorted(int(line.split()[2]) for line in log.read_text().splitlines())
+        log.unlink()
+        return float(percentile(times, 0.99) / 1000)
 
     def transfer(self, script: str, clients: int, seconds: int) -> float:
         """Measures a script that moves money, and checks the books."""

@@ -314,7 +314,7 @@ def prepare():
         if shutil.which("micromamba") else ""
     build(ROOT / "deploy" / "configure", "release", BIN, "-U*ROCKSDB*",
           f"-DCMAKE_PREFIX_PATH={rocksdb}")
-    build("cmake", "--build", BIN, "--target", "test-clock", "chaos-relay",
+    build("cmake", "--build", BIN, "--target", "test-clock", "test-disk", "chaos-relay",
           *(f"quorate-bench-{name}" for name in tools()))
     unpack_release()
 

@@ -105,8 +105,17 @@ class Load(unittest.TestCase):
             answers = write_requests(self.folder / "answers", [texts % i for i in range(8)])
             self.assertEqual(self.load(echo, "--answers", answers)["refused"] == 0, is_right)
 
-    def test_a_connection_that_breaks_counts(self):
-        self.assertEqual(self.load(lambda number, _: b"nonsense\r\n\r\n")["broken"], 4)
+    def test_a_connection_that_breaks_counts_and_is_made_anew(self):
+        for options in ((), ("--rate", 100)):
+            result = self.load(lambda number, _: OK if number >= 9 else b"nonsense\r\n\r\n",
+                               *options)
+            self.assertEqual((result["broken"], result["closed"]), (9, 0))
+            self.assertGreater(result["succeeded"], 0)
+
+    def test_a_connection_that_the_server_ends_is_made_anew(self):
+        last = OK.replace(b"OK\r\n", b"OK\r\nConnection: close\r\n")
+        result = self.load(lambda number, _: OK if number >= 9 else last)
+        self.assertEqual((result["broken"], result["closed"]), (0, 9))
 
     def test_tags_go_into_the_next_request_of_the_same_key(self):
         tags, wrong = {}, []
