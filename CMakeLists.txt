@@ -19,7 +19,12 @@ set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
+if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+    set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release or RelWithDebInfo" FORCE)
+endif()
+
 option(QUO_TESTS "Build the tests" ON)
+option(QUO_WERROR "With the tests, treat warnings as errors; the presets do" OFF)
 option(QUO_TESTPOINTS "Compile in the probes and switchable rules that the simulator needs" OFF)
 option(QUO_FUZZ "Build the fuzzers (clang only)" OFF)
 set(QUO_SANITIZE "" CACHE STRING "Sanitizers for everything, for example address,undefined")
@@ -64,8 +69,11 @@ add_library(quo_options INTERFACE)
 target_include_directories(quo_options INTERFACE include)
 target_compile_definitions(quo_options INTERFACE _GNU_SOURCE QUO_RELEASE="${PROJECT_VERSION}")
 # A new warning of a compiler that we have not tried stops no user's build.
+if(QUO_WERROR AND QUO_TESTS)
+    set(QUO_WERROR_OPTION -Werror)
+endif()
 target_compile_options(quo_options INTERFACE
-    -Wall -Wextra -Wpedantic $<$<BOOL:${QUO_TESTS}>:-Werror> -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-align
+    -Wall -Wextra -Wpedantic ${QUO_WERROR_OPTION} -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-align
     -Wformat=2 -Wundef -Wvla -Wimplicit-fallthrough -Wpointer-arith -Wwrite-strings
     -Wdouble-promotion -Wold-style-definition -Wredundant-decls -Wnested-externs
     -fno-strict-aliasing -fno-common -fstack-protector-strong -fno-omit-frame-pointer)
