@@ -8,234 +8,13 @@ info:
     namespace says otherwise). Each request chooses how many replicas must take part, by a level or by
     numbers. Every answer about data has a receipt that says what was reached.
 
-    **Never less than asked.** A 2xx, a 304 or a 404 for a key means that the requested level was reached.
-    If it cannot be reached, the answer is an error that says how many replicas were needed, how many
-    answered, and whether a write took effect.
+    ```sh
+    curl -X PUT -d Ada 'http://127.0.0.1:8080/v1/kv/default/name?w=2'
+    curl 'http://127.0.0.1:8080/v1/kv/default/name?r=2'
+    ```
 
-    **Values are bytes.** A GET returns exactly the bytes that were PUT, with their Content-Type. An empty
-    value is a value.
-
-    **Protocols.** Without TLS: HTTP/1.1, and HTTP/2 with prior knowledge (`curl
-    --http2-prior-knowledge`). With TLS 1.2 or 1.3: either of them, by ALPN.
-
-    ## Levels
-
-    | level | a read | a write |
-    |---|---|---|
-    | `eventual` | returns the newest of `r` replies (default 1) | waits for `w` acknowledgements, `dw` of them from disk (default 1 and 1); the other replicas get the write in the background |
-    | `session` | asks a quorum while one is near, or else any replica that has everything that the session has seen; if need be, all are asked | waits for a write quorum while one is near, or else for one disk; is newer than everything that the session has seen; through consensus where the kind or the request needs it |
-    | `bounded` | returns a value that is out of date by `max-stale` at most | (reads only) |
-    | `quorum` | returns the newest value of a read quorum, and so sees every completed strong or quorum write. While a write is under way, one read may return the new value and the next the old one | as `strong` |
-    | `strong` | linearizable per key | linearizable per key, on the disks of a write quorum |
-    | `all` | as strong, but from all N replicas, which then all have the value | as strong, on all N replicas; fails if one of them does not answer |
-
-    Every namespace has a read quorum and a write quorum, by default majorities. A read with `r` at or
-    above the read quorum **is** strong. A write with `w` and `dw` at or above the write quorum **is**
-    strong. With lower numbers a request **is** eventual. The receipt says which.
-
-    ## Sessions
-
-    At level `session` a client sees its own writes, never reads an older value than before, and its
-    writes are newer than everything that it has seen, through any proxy. (These are the guarantees read
-    your writes, monotonic reads, monotonic writes, and writes follow reads.) The **Session-Token**
-    records what the session has seen. A session begins without a token. Every answer with a receipt at
-    level `session`, or to a request that sent a token, contains the next token. Requests at other levels
-    update the token too: their writes are newer than what it records, but their reads are not held to it.
-    A write with a token waits for a write quorum while one is near, for up to half of its timeout. A page
-    at level `session` shows the session's writes, but what it shows is not recorded.
-
-    A token is signed and opaque, and at most 256 characters long. A token of another cluster, or one that
-    was changed, is refused (`bad-session-token`). If a client has continued with two tokens in parallel,
-    it can send both, or merge them with `POST /v1/sessions:merge`.
-
-    If the replicas that answer may lack something that the session has seen, a read, or a write that
-    reads, is answered with 503 (`session-unsatisfied`) rather than with older data. The token lists the
-    few newest versions with their keys, and one upper limit for all other keys. If the session has seen
-    data that may be on one replica only, those other keys need a quorum and that replica, or the one in
-    the proxy's zone if that has it all. This ends once the replicas have been compared.
-
-    ## Kinds
-
-    The kind of a namespace says which writes it accepts. All kinds have the same reads.
-
-    | kind | writes |
-    |---|---|
-    | `lww` | do not read the existing data; the last writer wins |
-    | `crdt` | concurrent changes of timelines, counters and sets are merged; other keys as in `lww` |
-    | `cas` | all go through consensus; a write below the strong quorum is refused (`kind-mismatch`) |
-    | `mixed` | go through consensus, except a plain PUT or DELETE below the strong quorum |
-
-    Some writes depend on the current value or on earlier writes: those with a condition (`If-Match`,
-    `If-None-Match: *`) or an `Idempotency-Key`, `PATCH`, and additions to counters. Consensus decides
-    them in one linearizable step. So they need kind `cas` or `mixed` (but see Counters), and in `mixed`
-    they are refused at an eventual level (`kind-mismatch`). Without a level and numbers such a write is
-    strong, even if the namespace's default is eventual.
-
-    ## Conditions
-
-    Every value has a strong ETag, and every write returns the new one. `If-Match` with up to 16 ETags
-    writes only if the current value has one of them, `If-Match: *` only if there is a value,
-    `If-None-Match: *` only if there is none. Otherwise the answer is 412 with the ETag of the current
-    value, and with `Prefer: return=representation` also the value. So a loop that reads, changes and
-    writes needs one request for each attempt. An ETag that no value of the key ever had matches nothing.
-    What a server in between appends to an ETag when it compresses an answer (`-gzip`) is ignored. A header
-    that is malformed or not supported (`If-Unmodified-Since`, or ETags in the `If-None-Match` of a write)
-    is refused, because ignoring it could lose updates.
-
-    ## Idempotent retries
-
-    A write with an `Idempotency-Key` takes effect once, even if it is sent several times and through
-    several proxies, within the namespace's retention (default 600 s); an atomic batch within a day, if that is
-    longer. After that time it can take effect again. Until then, further attempts get the answer of
-    the first one, with `Idempotent-Replayed: ?1`. This includes failures that were decided (412, 409,
-    413, 422). If the same `Idempotency-Key` is sent with other content, the request is refused
-    (`idempotency-key-reused`). An `Idempotency-Key` belongs to one path: under another path it is another
-    operation. A namespace can require one with every write (`idempotency-key-required`).
-
-    In `mixed`, an eventual write erases what its key remembers of earlier writes. Until the retention is
-    over, nobody can tell whether a write with an `Idempotency-Key` was sent before, so such a write is
-    refused and writes nothing (`history-lost`). It is accepted if the replicas know that the key has had
-    only eventual writes in that time.
-
-    ## Counters
-
-    In kinds `cas` and `mixed` a counter is a key whose value is a decimal number. An addition goes
-    through consensus, can have conditions and bounds, and is answered with the sum.
-
-    In kind `crdt` each replica counts its own additions, and the counter is the sum over all replicas (a
-    PN counter). Additions never wait for each other, and work as long as a single replica is up. In
-    return there are no bounds and no conditions, an addition is answered with 204, and the only levels
-    are `eventual`, `quorum` and `all`. A read at `quorum` includes every addition that was acknowledged
-    at `quorum`. These counters are separate from the keys at `/v1/kv`. Their names have up to 1024 bytes.
-
-    An addition with an `Idempotency-Key` always goes to the same replica, which remembers the key for the
-    namespace's retention at least, also if the counter is deleted meanwhile. While that replica does not answer,
-    a quorum of the others keeps the addition. If they cannot, the answer is 503 (nothing was added) or 504
-    (`outcome-unknown`: send it again with the same key).
-    Without a key, a 504 stays unknown, because there is no operation to ask for. A replica that has lost
-    its disk returns as a new one, and does not remember the keys of the old one.
-
-    ## Deleting
-
-    A DELETE of a timeline, a set, a counter, or the keys with a prefix deletes up to 1000 items that it has
-    found, and says whether there may be `more`: repeat it until there are none, and after a 5xx. It works
-    at level `quorum` at least, and takes no condition, no `else` and no `Idempotency-Key`.
-
-    ## Timelines and sets
-
-    Both need kind `crdt`. Many clients can append to a **timeline** at once, at any level. Reads return
-    the newest entry first, by the clocks of the proxies. Every entry has an id, by which it can be read
-    and deleted. A late entry may belong to a page that was already read, but no further entry will appear
-    at or before `complete-before`. An append with an `Idempotency-Key` makes one entry, however late it
-    is repeated; only when that entry is deleted or has expired, and the namespace's `idempotency_retention` has passed is
-    the key free again. While attempts overlap, the entry may still move to a newer place. If an append is
-    answered with 504, `operation` names its entry: GET says whether it exists.
-
-    The elements of a **set** are strings of 1 to 1024 bytes. If one client adds an element while another
-    one removes it, the element stays (an observed-remove set). A removal removes what a read at its level
-    would show. So after a removal at `strong`, an element is gone unless somebody has added it since the
-    removal began. Each addition makes a record, which stays until the element is removed.
-
-    Both are read in pages, and a page does not show one single moment. So the levels of reads are
-    `eventual`, `session`, `quorum` and `all`. The default is that of the namespace if that is `eventual` or
-    `all`, and otherwise `quorum`. A read at `quorum` includes everything that was acknowledged at `quorum`. What a session
-    appends or adds is newer than everything that it has seen. Writes have no conditions.
-
-    ## Time to live
-
-    A value that is written with `?ttl=30s` expires after that time, at every level and through every
-    proxy. Then the key is absent, for reads and for conditions. A `PUT` without `ttl` writes a value that
-    does not expire, unless its namespace has a default `ttl`. A `PATCH` without `ttl`, and an addition to a counter, keep the existing moment.
-    Reads say in `Quorate-Ttl` how many seconds are left. The clocks of proxies and replicas determine the
-    moment, so two proxies may disagree shortly before or after it.
-
-    ## Snapshots
-
-    `POST /v1/snapshots` keeps all data as of one moment. With `?snapshot=ID` any read of a key, listing,
-    counter, timeline or set shows that moment, through any proxy. A snapshot has every write that was
-    acknowledged at `quorum` or above before the request, none that began after the answer, and each
-    atomic batch wholly or not at all. A write that was under way may be in it although it failed later.
-    A snapshot ends with DELETE, five minutes after its last use, or after a day; reads then get 410.
-
-    ## Outcomes
-
-    Every failed write says whether it took effect: `not-applied` (it did not and never will), `applied`,
-    or `unknown` (it may have, or may later). 503 and 429 always mean that nothing was attempted.
-
-    If a write is answered with 504, the member `operation` of the problem and a Link header with the
-    relation `/rels/operation` have the path of its operation. GET there says what became of the write.
-    POST to that path with `:resolve` appended settles it for good: it took effect, or it never will. With
-    an `Idempotency-Key` you can also just send the write again. Every answer to a write through consensus
-    has an `Operation-Id`, which is the last part of that path.
-
-    ## Query strings
-
-    A parameter is an error if it is unknown, given twice, or has an invalid value. The exceptions are
-    `/v1/sessions:begin`, `/v1/sessions:merge` and all paths outside `/v1`: they ignore unknown parameters, because load
-    balancers, monitoring and browsers add some. A `+` means a space in a query string, and a plus in a
-    path.
-
-    ## JSON from clients
-
-    JSON bodies, and the lines of a batch, must be UTF-8 (RFC 8259). A string with invalid characters is
-    refused (`bad-body`), and the answer names the place. Such characters are bytes that are not UTF-8,
-    and half of a surrogate pair (`\ud83d` alone), which appears when a text is cut in the middle of an
-    emoji. A byte order mark at the beginning is ignored.
-
-    Where a body can only be JSON (counters, sets, patches, session tokens, batches), these types are
-    accepted as well: `application/x-www-form-urlencoded`, which `curl -d` sends, `text/plain`, which
-    `fetch` sends for a string, `application/octet-stream`, and none. For a value or an entry of a
-    timeline, the Content-Type is stored as it was sent. So give `curl -H 'Content-Type: ...'` if the type
-    matters, and use `--data-binary` instead of `-d` to keep line ends.
-
-    ## Access
-
-    A proxy can have an access file, which says who may do what. Then a client identifies itself by
-    `Authorization: Bearer TOKEN` or, over TLS, by its certificate; if it sends both, the token counts.
-    The file gives each identity rights: `read` and `write` for namespaces, or for keys with a certain
-    prefix (for timelines, sets and counters: names with that prefix); `watch` for `/metrics` and
-    `/v1/cluster`; `operate` for changes of the cluster; `grant` for `/v1/cluster/tokens`.
-    The right to write includes the right to read. A
-    listing needs a `prefix` that the right covers. Each line of a batch is checked like a request of its
-    own; a `check` needs `write`. Any right to read allows taking and ending snapshots.
-    `/v1/namespaces` shows the namespaces that the identity may read. `/`, `/livez`, `/readyz`,
-    `/openapi.yaml`, `/problems`, `/rels` and OPTIONS need no identity.
-
-    Without the necessary right the answer is 401 (`unauthenticated`) or 403 (`forbidden`);
-    `WWW-Authenticate` and the detail say what is missing. An identity can have a maximum rate, above
-    which the answer is 429 (`rate-exceeded`).
-
-    ## Browsers
-
-    Any page that a visitor opens can make the browser send requests here. So some writes from browsers
-    are refused with 403 (`cross-site`):
-
-    - writes that the browser marks with `Sec-Fetch-Site: cross-site`;
-    - writes that browsers send without a preflight request (`POST` as a form, as `text/plain`, or without
-      a type), if they come from the same site but another origin. That can be another port or a sibling
-      domain, which may belong to somebody else;
-    - without TLS, browsers send no `Sec-Fetch-Site`. Then the `Origin` of such a request must match its
-      `Host` (or `X-Forwarded-Host`).
-
-    Reads are not affected.
-
-    Pages of the origins in the setting `cors_origins` may do everything. Every answer to them has
-    Access-Control-Allow-Origin and Access-Control-Expose-Headers. `OPTIONS` answers preflight requests,
-    which need no token.
-
-    ## Errors
-
-    Every error is an `application/problem+json` document (RFC 9457). Its `type` is the path of a page of
-    this proxy that explains it. If a path does not have a method, the answer is 405 with Allow
-    (`method-not-allowed`); if the path does not exist, it is 404 (`not-found`).
-
-    ## Limits
-
-    A key has 1 to 4096 bytes after percent-decoding. A value has at most the bytes that the namespace
-    allows (by default 1 MiB, never more than 16 MiB). A Content-Type or an Idempotency-Key has at most
-    255 bytes, all header fields together 32 KiB and 100 lines. A timeout is 1 ms to 60 s. An If-Match of
-    a write has at most 16 ETags. JSON is nested at most 100 deep. One HTTP/2 connection can have
-    256 requests under way, including those that wait for a change.
+    The tag `concepts`, after the operations, explains levels, sessions, retries and the other rules that
+    they share. This proxy also has [a page to try the levels](/), and [one for each error](/problems).
   contact:
     name: The authors of Quorate
   license:
@@ -262,6 +41,236 @@ tags:
     description: Reading and writing keys.
   - name: operation
     description: Health, numbers and documents of one proxy.
+  - name: concepts
+    description: |
+      **Never less than asked.** A 2xx, a 304 or a 404 for a key means that the requested level was reached.
+      If it cannot be reached, the answer is an error that says how many replicas were needed, how many
+      answered, and whether a write took effect.
+
+      **Values are bytes.** A GET returns exactly the bytes that were PUT, with their Content-Type. An empty
+      value is a value.
+
+      **Protocols.** Without TLS: HTTP/1.1, and HTTP/2 with prior knowledge (`curl
+      --http2-prior-knowledge`). With TLS 1.2 or 1.3: either of them, by ALPN.
+
+      ## Levels
+
+      | level | a read | a write |
+      |---|---|---|
+      | `eventual` | returns the newest of `r` replies (default 1) | waits for `w` acknowledgements, `dw` of them from disk (default 1 and 1); the other replicas get the write in the background |
+      | `session` | asks a quorum while one is near, or else any replica that has everything that the session has seen; if need be, all are asked | waits for a write quorum while one is near, or else for one disk; is newer than everything that the session has seen; through consensus where the kind or the request needs it |
+      | `bounded` | returns a value that is out of date by `max-stale` at most | (reads only) |
+      | `quorum` | returns the newest value of a read quorum, and so sees every completed strong or quorum write. While a write is under way, one read may return the new value and the next the old one | as `strong` |
+      | `strong` | linearizable per key | linearizable per key, on the disks of a write quorum |
+      | `all` | as strong, but from all N replicas, which then all have the value | as strong, on all N replicas; fails if one of them does not answer |
+
+      Every namespace has a read quorum and a write quorum, by default majorities. A read with `r` at or
+      above the read quorum **is** strong. A write with `w` and `dw` at or above the write quorum **is**
+      strong. With lower numbers a request **is** eventual. The receipt says which.
+
+      ## Sessions
+
+      At level `session` a client sees its own writes, never reads an older value than before, and its
+      writes are newer than everything that it has seen, through any proxy. (These are the guarantees read
+      your writes, monotonic reads, monotonic writes, and writes follow reads.) The **Session-Token**
+      records what the session has seen. A session begins without a token. Every answer with a receipt at
+      level `session`, or to a request that sent a token, contains the next token. Requests at other levels
+      update the token too: their writes are newer than what it records, but their reads are not held to it.
+      A write with a token waits for a write quorum while one is near, for up to half of its timeout. A page
+      at level `session` shows the session's writes, but what it shows is not recorded.
+
+      A token is signed and opaque, and at most 256 characters long. A token of another cluster, or one that
+      was changed, is refused (`bad-session-token`). If a client has continued with two tokens in parallel,
+      it can send both, or merge them with `POST /v1/sessions:merge`.
+
+      If the replicas that answer may lack something that the session has seen, a read, or a write that
+      reads, is answered with 503 (`session-unsatisfied`) rather than with older data. The token lists the
+      few newest versions with their keys, and one upper limit for all other keys. If the session has seen
+      data that may be on one replica only, those other keys need a quorum and that replica, or the one in
+      the proxy's zone if that has it all. This ends once the replicas have been compared.
+
+      ## Kinds
+
+      The kind of a namespace says which writes it accepts. All kinds have the same reads.
+
+      | kind | writes |
+      |---|---|
+      | `lww` | do not read the existing data; the last writer wins |
+      | `crdt` | concurrent changes of timelines, counters and sets are merged; other keys as in `lww` |
+      | `cas` | all go through consensus; a write below the strong quorum is refused (`kind-mismatch`) |
+      | `mixed` | go through consensus, except a plain PUT or DELETE below the strong quorum |
+
+      Some writes depend on the current value or on earlier writes: those with a condition (`If-Match`,
+      `If-None-Match: *`) or an `Idempotency-Key`, `PATCH`, and additions to counters. Consensus decides
+      them in one linearizable step. So they need kind `cas` or `mixed` (but see Counters), and in `mixed`
+      they are refused at an eventual level (`kind-mismatch`). Without a level and numbers such a write is
+      strong, even if the namespace's default is eventual.
+
+      ## Conditions
+
+      Every value has a strong ETag, and every write returns the new one. `If-Match` with up to 16 ETags
+      writes only if the current value has one of them, `If-Match: *` only if there is a value,
+      `If-None-Match: *` only if there is none. Otherwise the answer is 412 with the ETag of the current
+      value, and with `Prefer: return=representation` also the value. So a loop that reads, changes and
+      writes needs one request for each attempt. An ETag that no value of the key ever had matches nothing.
+      What a server in between appends to an ETag when it compresses an answer (`-gzip`) is ignored. A header
+      that is malformed or not supported (`If-Unmodified-Since`, or ETags in the `If-None-Match` of a write)
+      is refused, because ignoring it could lose updates.
+
+      ## Idempotent retries
+
+      A write with an `Idempotency-Key` takes effect once, even if it is sent several times and through
+      several proxies, within the namespace's retention (default 600 s); an atomic batch within a day, if that is
+      longer. After that time it can take effect again. Until then, further attempts get the answer of
+      the first one, with `Idempotent-Replayed: ?1`. This includes failures that were decided (412, 409,
+      413, 422). If the same `Idempotency-Key` is sent with other content, the request is refused
+      (`idempotency-key-reused`). An `Idempotency-Key` belongs to one path: under another path it is another
+      operation. A namespace can require one with every write (`idempotency-key-required`).
+
+      In `mixed`, an eventual write erases what its key remembers of earlier writes. Until the retention is
+      over, nobody can tell whether a write with an `Idempotency-Key` was sent before, so such a write is
+      refused and writes nothing (`history-lost`). It is accepted if the replicas know that the key has had
+      only eventual writes in that time.
+
+      ## Counters
+
+      In kinds `cas` and `mixed` a counter is a key whose value is a decimal number. An addition goes
+      through consensus, can have conditions and bounds, and is answered with the sum.
+
+      In kind `crdt` each replica counts its own additions, and the counter is the sum over all replicas (a
+      PN counter). Additions never wait for each other, and work as long as a single replica is up. In
+      return there are no bounds and no conditions, an addition is answered with 204, and the only levels
+      are `eventual`, `quorum` and `all`. A read at `quorum` includes every addition that was acknowledged
+      at `quorum`. These counters are separate from the keys at `/v1/kv`. Their names have up to 1024 bytes.
+
+      An addition with an `Idempotency-Key` always goes to the same replica, which remembers the key for the
+      namespace's retention at least, also if the counter is deleted meanwhile. While that replica does not answer,
+      a quorum of the others keeps the addition. If they cannot, the answer is 503 (nothing was added) or 504
+      (`outcome-unknown`: send it again with the same key).
+      Without a key, a 504 stays unknown, because there is no operation to ask for. A replica that has lost
+      its disk returns as a new one, and does not remember the keys of the old one.
+
+      ## Deleting
+
+      A DELETE of a timeline, a set, a counter, or the keys with a prefix deletes up to 1000 items that it has
+      found, and says whether there may be `more`: repeat it until there are none, and after a 5xx. It works
+      at level `quorum` at least, and takes no condition, no `else` and no `Idempotency-Key`.
+
+      ## Timelines and sets
+
+      Both need kind `crdt`. Many clients can append to a **timeline** at once, at any level. Reads return
+      the newest entry first, by the clocks of the proxies. Every entry has an id, by which it can be read
+      and deleted. A late entry may belong to a page that was already read, but no further entry will appear
+      at or before `complete-before`. An append with an `Idempotency-Key` makes one entry, however late it
+      is repeated; only when that entry is deleted or has expired, and the namespace's `idempotency_retention` has passed is
+      the key free again. While attempts overlap, the entry may still move to a newer place. If an append is
+      answered with 504, `operation` names its entry: GET says whether it exists.
+
+      The elements of a **set** are strings of 1 to 1024 bytes. If one client adds an element while another
+      one removes it, the element stays (an observed-remove set). A removal removes what a read at its level
+      would show. So after a removal at `strong`, an element is gone unless somebody has added it since the
+      removal began. Each addition makes a record, which stays until the element is removed.
+
+      Both are read in pages, and a page does not show one single moment. So the levels of reads are
+      `eventual`, `session`, `quorum` and `all`. The default is that of the namespace if that is `eventual` or
+      `all`, and otherwise `quorum`. A read at `quorum` includes everything that was acknowledged at `quorum`. What a session
+      appends or adds is newer than everything that it has seen. Writes have no conditions.
+
+      ## Time to live
+
+      A value that is written with `?ttl=30s` expires after that time, at every level and through every
+      proxy. Then the key is absent, for reads and for conditions. A `PUT` without `ttl` writes a value that
+      does not expire, unless its namespace has a default `ttl`. A `PATCH` without `ttl`, and an addition to a counter, keep the existing moment.
+      Reads say in `Quorate-Ttl` how many seconds are left. The clocks of proxies and replicas determine the
+      moment, so two proxies may disagree shortly before or after it.
+
+      ## Snapshots
+
+      `POST /v1/snapshots` keeps all data as of one moment. With `?snapshot=ID` any read of a key, listing,
+      counter, timeline or set shows that moment, through any proxy. A snapshot has every write that was
+      acknowledged at `quorum` or above before the request, none that began after the answer, and each
+      atomic batch wholly or not at all. A write that was under way may be in it although it failed later.
+      A snapshot ends with DELETE, five minutes after its last use, or after a day; reads then get 410.
+
+      ## Outcomes
+
+      Every failed write says whether it took effect: `not-applied` (it did not and never will), `applied`,
+      or `unknown` (it may have, or may later). 503 and 429 always mean that nothing was attempted.
+
+      If a write is answered with 504, the member `operation` of the problem and a Link header with the
+      relation `/rels/operation` have the path of its operation. GET there says what became of the write.
+      POST to that path with `:resolve` appended settles it for good: it took effect, or it never will. With
+      an `Idempotency-Key` you can also just send the write again. Every answer to a write through consensus
+      has an `Operation-Id`, which is the last part of that path.
+
+      ## Query strings
+
+      A parameter is an error if it is unknown, given twice, or has an invalid value. The exceptions are
+      `/v1/sessions:begin`, `/v1/sessions:merge` and all paths outside `/v1`: they ignore unknown parameters, because load
+      balancers, monitoring and browsers add some. A `+` means a space in a query string, and a plus in a
+      path.
+
+      ## JSON from clients
+
+      JSON bodies, and the lines of a batch, must be UTF-8 (RFC 8259). A string with invalid characters is
+      refused (`bad-body`), and the answer names the place. Such characters are bytes that are not UTF-8,
+      and half of a surrogate pair (`\ud83d` alone), which appears when a text is cut in the middle of an
+      emoji. A byte order mark at the beginning is ignored.
+
+      Where a body can only be JSON (counters, sets, patches, session tokens, batches), these types are
+      accepted as well: `application/x-www-form-urlencoded`, which `curl -d` sends, `text/plain`, which
+      `fetch` sends for a string, `application/octet-stream`, and none. For a value or an entry of a
+      timeline, the Content-Type is stored as it was sent. So give `curl -H 'Content-Type: ...'` if the type
+      matters, and use `--data-binary` instead of `-d` to keep line ends.
+
+      ## Access
+
+      A proxy can have an access file, which says who may do what. Then a client identifies itself by
+      `Authorization: Bearer TOKEN` or, over TLS, by its certificate; if it sends both, the token counts.
+      The file gives each identity rights: `read` and `write` for namespaces, or for keys with a certain
+      prefix (for timelines, sets and counters: names with that prefix); `watch` for `/metrics` and
+      `/v1/cluster`; `operate` for changes of the cluster; `grant` for `/v1/cluster/tokens`.
+      The right to write includes the right to read. A
+      listing needs a `prefix` that the right covers. Each line of a batch is checked like a request of its
+      own; a `check` needs `write`. Any right to read allows taking and ending snapshots.
+      `/v1/namespaces` shows the namespaces that the identity may read. `/`, `/livez`, `/readyz`,
+      `/openapi.yaml`, `/problems`, `/rels` and OPTIONS need no identity.
+
+      Without the necessary right the answer is 401 (`unauthenticated`) or 403 (`forbidden`);
+      `WWW-Authenticate` and the detail say what is missing. An identity can have a maximum rate, above
+      which the answer is 429 (`rate-exceeded`).
+
+      ## Browsers
+
+      Any page that a visitor opens can make the browser send requests here. So some writes from browsers
+      are refused with 403 (`cross-site`):
+
+      - writes that the browser marks with `Sec-Fetch-Site: cross-site`;
+      - writes that browsers send without a preflight request (`POST` as a form, as `text/plain`, or without
+        a type), if they come from the same site but another origin. That can be another port or a sibling
+        domain, which may belong to somebody else;
+      - without TLS, browsers send no `Sec-Fetch-Site`. Then the `Origin` of such a request must match its
+        `Host` (or `X-Forwarded-Host`).
+
+      Reads are not affected.
+
+      Pages of the origins in the setting `cors_origins` may do everything. Every answer to them has
+      Access-Control-Allow-Origin and Access-Control-Expose-Headers. `OPTIONS` answers preflight requests,
+      which need no token.
+
+      ## Errors
+
+      Every error is an `application/problem+json` document (RFC 9457). Its `type` is the path of a page of
+      this proxy that explains it. If a path does not have a method, the answer is 405 with Allow
+      (`method-not-allowed`); if the path does not exist, it is 404 (`not-found`).
+
+      ## Limits
+
+      A key has 1 to 4096 bytes after percent-decoding. A value has at most the bytes that the namespace
+      allows (by default 1 MiB, never more than 16 MiB). A Content-Type or an Idempotency-Key has at most
+      255 bytes, all header fields together 32 KiB and 100 lines. A timeout is 1 ms to 60 s. An If-Match of
+      a write has at most 16 ETags. JSON is nested at most 100 deep. One HTTP/2 connection can have
+      256 requests under way, including those that wait for a change.
 
 paths:
   /v1/kv/{ns}/{key}:

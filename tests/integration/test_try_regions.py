@@ -65,7 +65,7 @@ class FarApart(RegionsTest):
         shell = Shell(self.start)
         shell.ports = {"8091": self.start.port, "8092": self.start.port + 1}
         self.addCleanup(shell.close)
-        examples = list(examples_of((ROOT / "README.md").read_text()))
+        examples = list(examples_of((ROOT / "README.md").read_text().partition("\n## ")[2]))
         stale = next(at for at, one in enumerate(examples) if "--next" in one.command)
 
         def type_all(some: list[Any]) -> list[float]:

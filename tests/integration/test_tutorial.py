@@ -15,7 +15,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import BIN, PATIENCE, ROOT
+from cluster import BIN, PATIENCE, ROOT, wait_until
 from printed import Example, differences, examples_of
 from quickstart import Quickstart
 
@@ -67,12 +67,23 @@ class Documents(unittest.TestCase):
                  if examples_of(page.read_text(encoding="utf-8"))}
         self.assertEqual(pages, set(DOCUMENTS))
 
+    def type_the_first_screen(self, shell):
+        """A read of one replica can be stale for a moment, as the README says."""
+        examples = list(examples_of((ROOT / "README.md").read_text().partition("\n## ")[0]))
+        self.assertEqual([one.command[-4:-1] for one in examples], ["w=2", "r=2", "w=1", "r=1"])
+        for example in examples[:-1]:
+            self.assertEqual(shell.run(example.command), example.output)
+        wait_until(lambda: shell.run(examples[-1].command) == examples[-1].output, 30, "it spreads")
+        for example in examples[1::2]:
+            shell.run(f"{example.command[:-5]}' -X DELETE")
+
     def test_every_command_prints_what_the_document_shows(self):
         quickstart = Quickstart(self)
         status, output = quickstart.begin()
         self.assertEqual(status, 0, output)
         shell = Shell(quickstart)
         self.addCleanup(shell.close)
+        self.type_the_first_screen(shell)
         for name in DOCUMENTS:
             text = (ROOT / name).read_text(encoding="utf-8")
             examples = examples_of(text)

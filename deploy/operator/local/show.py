@@ -87,6 +87,13 @@ class Show:
         self.show(204, f"{WALL}?level=eventual", put="hi")
         wait_until(lambda: self.ask(f"{WALL}?level=all").status == 200, MOMENT_SECONDS)
         self.show(200, f"{WALL}?level=eventual")
+        receipt = self.expect(200, self.ask(WALL)).headers["consistency-receipt"]
+        replicas = int(re.findall(r"\bn=(\d+)", receipt)[0])
+        most = replicas // 2 + 1
+        say(f"Or give the numbers yourself. The key has N = {replicas} replicas, and with "
+            "R + W > N a read sees the write:")
+        self.show(204, f"{WALL}?w={most}", put="hi")
+        self.show(200, f"{WALL}?r={most}")
 
     def withdrawals(self, victims: List[str]) -> None:
         """Runs two withdrawals that have read the same balance. Exactly one must succeed, even if
