@@ -273,7 +273,7 @@ void quo_get_pass_on(const struct quo_get *get, struct quo_effects *effects)
             quo_effects_add(effects, is_blind ? QUO_EFFECT_STORE : QUO_EFFECT_ACC);
         effect->member = member;
         effect->flags = is_blind ? QUO_STORE_SYNC | QUO_STORE_WRITEBACK : 0;
-        effect->of_blind = quo_get_firm_once_accepted(get, member);
+        effect->of_blind = quo_get_spare_limit(get, member);
     }
 }
 

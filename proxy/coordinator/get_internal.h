@@ -49,6 +49,6 @@ bool quo_get_must_adopt(const struct quo_get *get);
 quo_members quo_get_lasting_holders(const struct quo_get *get);
 /* [S8] Returns the version up to which this member need not keep a blind record when it accepts the
  * newest one, or none. */
-struct quo_version quo_get_firm_once_accepted(const struct quo_get *get, uint8_t member);
+struct quo_version quo_get_spare_limit(const struct quo_get *get, uint8_t member);
 
 #endif

@@ -74,19 +74,19 @@ quo_members quo_get_lasting_holders(const struct quo_get *get)
                : 0;
 }
 
-struct quo_version quo_get_firm_once_accepted(const struct quo_get *get, uint8_t member)
+struct quo_version quo_get_spare_limit(const struct quo_get *get, uint8_t member)
 {
     const quo_members then = quo_get_durable_holders_of_newest(get) | QUO_MEMBER(member);
-    struct quo_version firm = get->fetch.kept_changed;
+    const struct quo_version changed = get->fetch.kept_changed;
 
     if (get->plan.kind != QUO_KIND_MIXED ||
         (quo_tally_would_win(get->plan.sets, then, get->plan.ws) != QUO_VOTE_WON &&
          !QUO_MUTANT(ANY_WRITE_BACK_IS_CHOSEN)))
         return QUO_VERSION_NONE;
-    /* An ACC can name only a version below its own. */
-    if (quo_version_equal(firm, get->query.newest))
-        firm = (struct quo_version){firm.hlc - 1, UINT64_MAX};
-    return firm;
+    /* An ACC can name only a version below its own, so this is the highest with an earlier hlc. */
+    if (quo_version_equal(changed, get->query.newest))
+        return (struct quo_version){changed.hlc - 1, UINT64_MAX};
+    return changed;
 }
 
 /* Returns how many replies must have the same version to make a write-back unnecessary. Rs are not

@@ -81,7 +81,8 @@ struct listing {
     const struct quo_rocks_view *view;
     struct quo_rocksdb_merge *reading;
     struct quo_pinned found; /* by the last lookup */
-    /* The steps that may still lead to no record, before reading each partition is cheaper. */
+    /* The listing may waste this many more steps on entries that show no record: those of other
+     * partitions, and outdated ones. After that, it is cheaper to read each partition by itself. */
     int64_t waste_left;
     size_t next_len; /* If this is not 0, the index has to be read on from `next`. */
     uint8_t next[QUO_STORAGE_KEY_MAX + 1];
@@ -168,6 +169,8 @@ static bool scan_index(struct listing *l)
     rocksdb_set_perf_level(rocksdb_enable_count);
     rocksdb_perfcontext_reset(counters);
     l->next_len = quo_merge_begin_run(&l->reading->merge, 0, l->next);
+    /* The callback stops the scan and sets `next_len` to jump over keys that are known to be gone.
+     */
     while (l->next_len > 0 && message == NULL) {
         scan.lo = quo_slice_copy(lo, strip_partition(quo_slice(l->next, l->next_len)));
         l->next_len = 0;
