@@ -1,12 +1,13 @@
 """The table of releases, and their programs, built from the history of this repository."""
 import fcntl
+import hashlib
 import os
 import pathlib
 import shutil
 import subprocess
 import unittest
 
-from cluster import BIN, ROOT
+from cluster import ROOT
 
 # Each release has its commit here, oldest first, and its data in tests/golden/data-VERSION.tar.xz.
 COMMITS = {
@@ -25,6 +26,8 @@ VERSIONS = list(COMMITS)
 LAST = VERSIONS[-1]
 OLDEST_PEER = "0.4.0"  # Today's programs run beside this release and later ones.
 PROGRAMS = ("quorate-node", "quorate-proxy")
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
+                     "quorate", "releases")
 
 
 def since(version: str) -> list[str]:
@@ -71,15 +74,22 @@ def compile_in(folder: pathlib.Path, sources: pathlib.Path, options: list[str],
     call("ninja", "-C", folder, *targets)
 
 
+def hash_toolchain() -> str:
+    return hashlib.sha256("".join([
+        call(*os.environ.get("CC", "cc").split(), "--version"),
+        call("pkg-config", "--modversion", "rocksdb", "libh2o-evloop", "openssl"),
+        call("pkg-config", "--libs", "rocksdb", "libh2o-evloop")]).encode()).hexdigest()[:12]
+
+
 def build(version: str, optimised: bool = False) -> pathlib.Path:
     """Returns the folder with the two programs of a version or a commit, which is made once for
-    each build folder. Without the history, the test is skipped."""
+    each compiler and set of libraries. Without the history, the test is skipped."""
     if why := why_impossible(version):
         raise unittest.SkipTest(why)
     release = COMMITS.get(version, version)
-    name = f"release-{release}"
-    folder = BIN / (f"{name}-optimised" if optimised else name)
-    folder.mkdir(exist_ok=True)
+    commit = call("git", "-C", ROOT, "rev-parse", "--short=12", f"{release}^{{commit}}").strip()
+    folder = CACHE / f"{commit}-{'optimised' if optimised else 'quick'}-{hash_toolchain()}"
+    folder.mkdir(parents=True, exist_ok=True)
     with open(folder / "lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may want them at once
         if all((folder / program).exists() for program in PROGRAMS):

@@ -1,5 +1,6 @@
 """Files that came after the first release, or after another commit. Only they are held to the
 linters that came with them: a pass over all older files would change much and mend little."""
+import re
 import subprocess
 
 from tree import NoHistory
@@ -19,3 +20,15 @@ def new_files(tree, suffixes, since=None):
                         f"history (git fetch --unshallow)")
     return sorted(path for path in run.stdout.splitlines()
                   if path.endswith(suffixes) and (tree.root / path).exists())
+
+
+def changed_since_release(tree):
+    """The paths whose text differs from that in the last release; None if that is not known."""
+    table = tree.root / "tests/integration/releases.py"
+    commits = re.findall(r'^    "[\w.-]+": "(\w+)",$', table.read_text(encoding="utf-8"),
+                         re.MULTILINE) if table.exists() else []
+    if not commits:
+        return None
+    run = subprocess.run(["git", "diff", "--name-only", commits[-1], "--"], cwd=tree.root,
+                         capture_output=True, text=True, check=False)
+    return set(run.stdout.splitlines()) if run.returncode == 0 else None

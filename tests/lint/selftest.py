@@ -593,6 +593,14 @@ class NewFilesTest(Planted):
         for _ in range(2):
             self.assertIn("new.c:6", "".join(self.findings(tidy, self.root)))
 
+    def test_tidy_analyses_only_what_has_changed_since_the_release(self):
+        self.set_up_tidy()
+        self.plant(".clang-tidy", "Checks: '-*,bugprone-*,clang-analyzer-core.*'\n")
+        self.plant_new("new.c", "int f(void)\n{\n    int *p = 0;\n    return *p;\n}\n")
+        for changed, count in (set(), 0), ({"new.c"}, 1), (None, 1):
+            with unittest.mock.patch.object(tidy, "changed_since_release", return_value=changed):
+                self.assertEqual(len(self.findings(tidy, self.root)), count)
+
     def test_tidy(self):
         self.set_up_tidy()
         self.assertEqual(self.findings(tidy, self.root), [])

@@ -2,6 +2,9 @@
 
 A file that was found clean is not looked at again until it changes, or a header of it, its options
 or clang-tidy. An empty file in the cache is the note of that.
+
+The static analyzer takes five times as long as all other checks together. So without --deep it gets
+only the files whose own text has changed since the last release.
 """
 import concurrent.futures
 import contextlib
@@ -18,7 +21,7 @@ import time
 
 from cache import cache_folder
 from formatting import require_release
-from new_files import new_files
+from new_files import changed_since_release, new_files
 from tree import CannotRun
 
 # The analyzer follows the ways through a function until it has seen so many states. By default it
@@ -42,11 +45,14 @@ def check(tree):
     for entry in commands:
         first.setdefault(os.path.join(entry["directory"], entry["file"]), entry)
     paths = [path for path in new_files(tree, (".c",)) if str(tree.root / path) in first]
+    changed = changed_since_release(tree)
+    analysed = set(paths) if tree.is_deep or changed is None else changed
     with tempfile.TemporaryDirectory(prefix="quorate-tidy-") as folder:
         with open(f"{folder}/compile_commands.json", "w", encoding="utf-8") as database:
             json.dump(list(first.values()), database)
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-            findings = list(pool.map(lambda path: _run(tree, folder, path), paths))
+            findings = list(pool.map(lambda path: _run(tree, folder, path, path in analysed),
+                                     paths))
     _drop_old_notes()
     return sorted({finding for found in findings for finding in found})
 
@@ -88,10 +94,11 @@ def _note_of(tree, entry, options):
     return cache_folder("tidy") / digest.hexdigest()
 
 
-def _run(tree, database, path):
+def _run(tree, database, path, is_analysed):
     limit = [] if tree.is_deep else ["-Xclang", "-analyzer-config", "-Xclang",
                                      f"max-nodes={STATES_MAX}"]
     options = [f"--extra-arg={word}" for word in COMPILER_OPTIONS + limit]
+    options += [] if is_analysed else ["--checks=-clang-analyzer-*"]
     entry = _entries(database)[str(tree.root / path)]
     note = _note_of(tree, entry, options)
     findings = [] if note and note.exists() else _findings(tree, database, path, options)
