@@ -8,7 +8,7 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 # roughly their seconds, so that none runs alone at the end. Only a hang reaches the TIMEOUT, on the
 # slowest machine too.
 file(WRITE ${CMAKE_BINARY_DIR}/needs.txt "")
-file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/seconds)
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/seconds ${CMAKE_BINARY_DIR}/skipped)
 function(quo_add_test name)
     cmake_parse_arguments(PARSE_ARGV 1 ARG "" "" "COMMAND;NEEDS;LABELS;ENVIRONMENT;PROPERTIES")
     if(NOT ARG_COMMAND)
@@ -119,7 +119,7 @@ foreach(name clock disk jitter)
     set_target_properties(test-${name} PROPERTIES PREFIX ""
         LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
     target_compile_definitions(test-${name} PRIVATE _GNU_SOURCE)
-    target_compile_options(test-${name} PRIVATE -Wall -Wextra -Wshadow -Werror)
+    target_compile_options(test-${name} PRIVATE -Wall -Wextra -Wshadow ${QUO_WERROR_OPTION})
 endforeach()
 
 quo_tests(unit/support quo_rpc)

@@ -177,7 +177,7 @@ class Http2(unittest.TestCase):
         self.assertGreater(result["requests"], 0)
         self.assertEqual((result["refused"], result["broken"]), (0, 0))
 
-    @unittest.skipUnless(shutil.which("etcd"), "needs etcd (package etcd-server)")
+    @unittest.skipUnless(shutil.which("etcd"), "etcd is not installed (package etcd-server)")
     def test_the_status_of_grpc_counts(self):
         etcd = Etcd()
         result = self.load(etcd, [Etcd.grpc_put(f"key-{i}") for i in range(9)])
@@ -189,7 +189,7 @@ class Http2(unittest.TestCase):
 
 
 class Transfers(unittest.TestCase):
-    @unittest.skipUnless(shutil.which("etcd"), "needs etcd (package etcd-server)")
+    @unittest.skipUnless(shutil.which("etcd"), "etcd is not installed (package etcd-server)")
     def test_clients_of_etcd_lose_no_money_in_conflicts(self):
         etcd, results = Etcd(), []
         self.addCleanup(etcd.remove)

@@ -173,7 +173,7 @@ TEST(refuses_while_full_and_comes_back)
     struct world *w = *state;
 
     if (!can_mount)
-        skip();
+        test_skip("this user cannot mount a small disk");
     assert_int_equal(write_next(w), QUO_OK);
     for (int round = 0; round < 3; round++) {
         fill_disk(w);
@@ -194,7 +194,7 @@ TEST(comes_back_when_full_from_the_start)
     struct quo_store_figures figures;
 
     if (!can_mount)
-        skip();
+        test_skip("this user cannot mount a small disk");
     assert_int_equal(write_next(w), QUO_OK);
     reopen(w);
     fill_disk(w);
@@ -264,7 +264,7 @@ TEST(survives_a_kill_while_full)
     struct world *w = *state;
 
     if (!can_mount)
-        skip();
+        test_skip("this user cannot mount a small disk");
     for (size_t i = 0; i < QUO_COUNT(times); i++) {
         w->store->ops->close(w->store);
         assert_int_equal(umount(w->scratch.root), 0);
@@ -304,7 +304,7 @@ TEST(leaves_a_reserve_free)
     struct statvfs disk;
 
     if (!can_mount)
-        skip();
+        test_skip("this user cannot mount a small disk");
     open_with_reserve(w);
     write_until_full(w);
     assert_int_equal(statvfs(w->scratch.root, &disk), 0);
@@ -337,7 +337,7 @@ TEST(looks_at_the_room_seldom_only_while_there_is_plenty)
     struct world *w = *state;
 
     if (!can_mount)
-        skip();
+        test_skip("this user cannot mount a small disk");
     open_with_reserve(w);
     assert_int_equal(taken_after_shrinking(w, LARGER_DISK), 0);
     assert_in_range(taken_after_shrinking(w, "size=2g"), VALUE, QUO_DISK_UNSEEN_BYTES);

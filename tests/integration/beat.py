@@ -22,6 +22,8 @@ _beat: typing.Any = getattr(ctypes.CDLL(None), "quo_clock_beat", None)
 _may_beat = threading.Event()
 _is_standing = threading.Event()
 _one_beat = threading.Lock()
+# Whoever pauses or ends a program, or stops the clock, holds this to keep stutter.py away.
+steering = threading.Lock()
 _awaited: list["subprocess.Popen[typing.Any]"] = []
 _Found = typing.TypeVar("_Found")
 
@@ -90,13 +92,13 @@ def _fail_standing(*_: object) -> None:
 def standing() -> typing.Iterator[None]:
     """Time stands in this block: what programs begin by themselves, by their timers, waits. A sleep
     or a timeout would never end in it, so a block that lasts too long fails where it waits."""
-    with _one_beat:
+    with steering, _one_beat:
         _may_beat.clear()
+        _is_standing.set()
     sleep_meanwhile(LAST_BEAT_SECONDS)
     signal.signal(signal.SIGALRM, _fail_standing)
     # Again every second: a signal that another thread gets does not wake this one.
     signal.setitimer(signal.ITIMER_REAL, STANDING_SECONDS_MAX, 1)
-    _is_standing.set()
     try:
         yield
     finally:

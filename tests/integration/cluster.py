@@ -30,7 +30,9 @@ import time
 import unittest
 
 import beat
+import skips
 from client import Client, target
+from stutter import Stutter
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("QUORATE_BIN", ROOT / "build" / "release")).resolve()
@@ -53,6 +55,7 @@ FAKETIME = {"LD_PRELOAD": f"{LIBRARIES}/faketime/libfaketimeMT.so.1",
             "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
 _libc = ctypes.CDLL(None)
 beat.start()
+skips.count()
 
 
 def wait_until(condition, seconds, what):
@@ -178,6 +181,7 @@ class Process:
         self.config = cluster.folder / f"{name}.conf"
         self.log_path = cluster.folder / f"{name}.log"
         self.process = None
+        self.is_paused = False
         self.log_begin = 0  # where its last start begins in the log
         self.programs = cluster.programs  # the folder that has the program
         self.environment = {}
@@ -189,7 +193,7 @@ class Process:
         return self.process.pid
 
     def start(self, wait=True):
-        self.cluster.is_disturbed = True
+        self.cluster.is_disturbed, self.is_paused = True, False
         with open(self.log_path, "ab") as log:
             self.log_begin = log.tell()
             self.process = subprocess.Popen(
@@ -256,16 +260,20 @@ class Process:
 
     def kill(self):
         """kill -9."""
-        self.process.kill()
-        self.process.wait()
+        with beat.steering:
+            self.process.kill()
+            self.process.wait()
 
     def pause(self):
-        os.kill(self.pid, signal.SIGSTOP)
+        with beat.steering:
+            self.is_paused = True
+            os.kill(self.pid, signal.SIGSTOP)
         wait_until(lambda: self.state() in "Tt", 5, f"{self.name} stopped")
 
     def resume(self):
         self.cluster.is_disturbed = True
         os.kill(self.pid, signal.SIGCONT)
+        self.is_paused = False
 
     def is_running(self):
         return self.process is not None and self.process.poll() is None
@@ -312,6 +320,7 @@ class Cluster:
             {"id": number, "name": name, "kind": kind, "timeout_ms": int(timeout_ms)}
             for number, (name, kind) in enumerate(NAMESPACES.items(), 1)]
         self.clients, self.nodes, self.proxies = [], [], []
+        self.stutter = Stutter(self.nodes)
         self.is_disturbed = False  # a process was started or resumed since wait_for_links()
         try:
             for number in range(1, nodes + 1):
@@ -380,6 +389,7 @@ class Cluster:
         for process in self.processes():
             process.wait_ready()
         self.wait_for_links()
+        self.stutter.start()
         return self
 
     def wait_for_links(self):
@@ -432,6 +442,7 @@ class Cluster:
 
     def __exit__(self, kind, error, trace):
         problems = []
+        self.stutter.stop()
         try:
             for client in self.clients:
                 client.close()
@@ -459,6 +470,7 @@ class Cluster:
         return problems
 
     def _end(self):
+        self.stutter.stop()
         for process in self.processes():
             if process.is_running():
                 process.kill()

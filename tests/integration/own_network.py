@@ -4,8 +4,15 @@ import os
 import subprocess
 import sys
 import tempfile
+import unittest
+
+import skips
 
 INSIDE = "QUORATE_INSIDE" in os.environ
+# These mark the class that calls run_inside, and the classes that then run.
+outside = unittest.skipIf(INSIDE, skips.RUNS_ELSEWHERE)
+inside = unittest.skipUnless(INSIDE, skips.RUNS_ELSEWHERE)
+skips.count()
 
 
 def run_inside(test, file, setup, **environment):

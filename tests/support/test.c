@@ -16,6 +16,18 @@ void test_register(size_t place, struct CMUnitTest test)
     tests[place] = test;
 }
 
+void test_skip(const char *why)
+{
+    const char *path = getenv("QUORATE_SKIPPED");
+    FILE *file = path != NULL ? fopen(path, "a") : NULL;
+
+    if (file != NULL) {
+        fprintf(file, "%s\n", why);
+        fclose(file);
+    }
+    skip();
+}
+
 int tests_run(void)
 {
     struct CMUnitTest in_order[TESTS_MAX];

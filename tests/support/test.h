@@ -24,6 +24,20 @@
 
 #include <cmocka.h>
 
+/* cmocka 2 deprecates this assertion, and cmocka 1 lacks its successor. */
+#ifdef assert_uint_in_range
+#undef assert_in_range
+#define assert_in_range(value, minimum, maximum)                                                   \
+    assert_uint_in_range((uintmax_t)(value), (uintmax_t)(minimum), (uintmax_t)(maximum))
+#endif
+
+/* Every compiler has __COUNTER__, but newer ones point out that C11 does not. */
+#ifdef __clang__
+#if __has_warning("-Wc2y-extensions")
+#pragma clang diagnostic ignored "-Wc2y-extensions"
+#endif
+#endif
+
 /* Either may be NULL. */
 struct test_fixture {
     CMFixtureFunction setup, teardown;
@@ -59,6 +73,9 @@ extern struct test_fixture test_around_each, test_around_all;
 #define TEST_JOIN(first, second) first##second
 
 void test_register(size_t place, struct CMUnitTest test);
+
+/* Ends the current test as skipped, and notes why for the summary of tests/run. */
+void test_skip(const char *why);
 
 /* Returns how many failed. */
 int tests_run(void);

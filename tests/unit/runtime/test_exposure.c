@@ -20,7 +20,7 @@ static bool is_public(int family, const char *host)
                      1);
     if (bind(listeners.at[0], is_v4 ? (const void *)&v4 : (const void *)&v6,
              is_v4 ? sizeof v4 : sizeof v6) != 0)
-        skip(); /* a machine without IPv6 */
+        test_skip("this machine has no IPv6");
     const bool ret = quo_listeners_are_public(&listeners);
     close(listeners.at[0]);
     return ret;

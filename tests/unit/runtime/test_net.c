@@ -1211,7 +1211,7 @@ TEST(proxies_over_the_limit_are_turned_away_and_nodes_are_not)
     struct bed *bed = *state;
     const struct quo_net_stats *stats = quo_acceptor_stats(bed->nodes[0].acceptor);
     if (!raise_limit(2 * PLACES + 100))
-        skip();
+        test_skip("this user may open too few files");
     /* On a machine so busy that the first are dropped for their silence before the last came there
      * is room for all: then again. */
     const time_t start_s = now_s();
@@ -1223,7 +1223,7 @@ TEST(proxies_over_the_limit_are_turned_away_and_nodes_are_not)
 TEST(who_does_not_greet_keeps_nobody_out)
 {
     if (!raise_limit(2 * PLACES + 100))
-        skip();
+        test_skip("this user may open too few files");
     assert_true(has_room_behind_a_crowd(*state, false));
 }
 

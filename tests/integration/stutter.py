@@ -1,0 +1,51 @@
+"""With tests/run --stutter, one node after the other is paused for a moment. That is everyday life
+for a cluster, and shows which tests demand one of several allowed answers."""
+import os
+import random
+import signal
+import threading
+import unittest
+from typing import Any, Callable
+
+import beat
+
+IS_ON = "QUORATE_STUTTER" in os.environ
+PAUSE_SECONDS = 0.02, 0.2
+GAP_SECONDS = 0.005
+
+
+def exempt(why: str) -> Callable[[Any], Any]:
+    """Marks a case or class that needs every node to answer at once."""
+    return unittest.skipIf(IS_ON, f"not with late replicas: {why}")
+
+
+class Stutter:
+    def __init__(self, nodes: list[Any]) -> None:
+        self.nodes = nodes
+        self._has_ended = threading.Event()
+        self._thread = threading.Thread(target=self._run, daemon=True)
+
+    def start(self) -> None:
+        if IS_ON and self._thread.ident is None:
+            self._thread.start()
+
+    def stop(self) -> None:
+        self._has_ended.set()
+        if self._thread.ident is not None:
+            self._thread.join()
+
+    def _run(self) -> None:
+        while not self._has_ended.is_set():
+            with beat.steering:
+                self._pause_one()
+            beat.sleep_meanwhile(GAP_SECONDS)
+
+    def _pause_one(self) -> None:
+        """While the test keeps a node away, a second one would make an outage of it."""
+        if beat.is_standing() or not all(node.is_running() and not node.is_paused
+                                         for node in self.nodes):
+            return
+        process = random.choice(self.nodes).process
+        process.send_signal(signal.SIGSTOP)
+        beat.sleep_meanwhile(random.uniform(*PAUSE_SECONDS))
+        process.send_signal(signal.SIGCONT)
