@@ -210,3 +210,44 @@ TEST(the_list_of_changes_keeps_within_its_limit_and_a_sixteenth_of_the_disk)
     disk_size = 1;
     assert_int_equal(keys_after_trimming(&trim, 100), 8 + 8);
 }
+
+static int count_tables(void)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(database.db);
+    const int count = rocksdb_livefiles_count(files);
+
+    rocksdb_livefiles_destroy(files);
+    return count;
+}
+
+/* Moves each table out of level 0 as it is, as RocksDB does by itself after a while. */
+static void write_ascending_tables(uint32_t first, uint32_t end)
+{
+    for (uint32_t i = first; i < end; i++) {
+        write_table(QUO_FAMILY_ORDER, i, i + 1);
+        rocksdb_compact_range_cf(database.db, database.families[QUO_FAMILY_ORDER], NULL, 0, NULL,
+                                 0);
+    }
+}
+
+TEST(small_tables_with_ascending_keys_are_merged)
+{
+    reclaim.least = MIB;
+    write_ascending_tables(0, 7);
+    EXPECT_STEPS(SLEEPS);
+    assert_int_equal(count_tables(), 7);
+    write_ascending_tables(7, 17);
+    quo_reclaim_count_written_bytes(&reclaim, 63 * MIB);
+    assert_false(has_rung());
+    quo_reclaim_count_written_bytes(&reclaim, MIB);
+    assert_true(has_rung());
+    disk_free = 0;
+    EXPECT_STEPS(WAITS);
+    assert_int_equal(count_tables(), 17);
+    disk_free = disk_size;
+    EXPECT_STEPS(WAITS, WAITS, SLEEPS);
+    assert_int_equal(count_tables(), 3);
+    reclaim.least = LEAST;
+    write_ascending_tables(17, 27);
+    EXPECT_STEPS(SLEEPS);
+}

@@ -23,6 +23,7 @@
 #define SPAN_BUFFERS 4u            /* the size of a span, in write buffers */
 #define LEAST_PER_BUFFER 64u       /* `least` is the write buffer's size divided by this */
 #define PAUSES_PER_LOOK 4u         /* the pause between two spans is every_ms divided by this */
+#define SMALL_TABLES 8u            /* So many small tables side by side are merged into one. */
 #define FAILED_LOOKS 12u           /* the pause after a failed compaction, in units of every_ms */
 /* Skipping a deletion mark takes as long as rewriting about 32 bytes. So marks are removed once
  * scans have spent as much time on them as removing them costs. */
@@ -84,6 +85,13 @@ void quo_reclaim_count_skipped_index_deletes(struct quo_reclaim *reclaim, uint64
     atomic_fetch_add(get_or_add_garbage_counter(reclaim, QUO_FAMILY_ORDER),
                      marks / SHARE_OF_ENTRIES);
     wake_if_enough_new_garbage(reclaim, marks * PASSED_MARK_BYTES);
+}
+
+void quo_reclaim_count_written_bytes(struct quo_reclaim *reclaim, uint64_t bytes)
+{
+    /* This wakes the thread about once for each write buffer, and so for each flush. */
+    if (reclaim->accounts != NULL)
+        wake_if_enough_new_garbage(reclaim, bytes / LEAST_PER_BUFFER);
 }
 
 void quo_reclaim_request_compaction(struct quo_reclaim *reclaim, enum quo_family family,
@@ -322,23 +330,31 @@ static bool flush_all_families(const struct quo_database *database)
     return is_flushed;
 }
 
+/* A bound without data stands for that end of the family. */
+static void compact_range(const struct quo_database *database, uint32_t family, struct quo_slice lo,
+                          struct quo_slice hi)
+{
+    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
+    /* Also rewrite the tables of the last level that no higher table overlaps. */
+    rocksdb_compactoptions_set_bottommost_level_compaction(options, FORCE_OPTIMIZED);
+    rocksdb_compact_range_cf_opt(database->db, database->families[family], options,
+                                 (const char *)lo.data, lo.len, (const char *)hi.data, hi.len);
+    rocksdb_compactoptions_destroy(options);
+}
+
 static void run_manual_compaction(const struct quo_database *database, uint32_t family,
                                   struct compacted_span span)
 {
-    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
     const bool is_data = span.first >= FAMILY_ACCOUNTS;
     uint8_t lo[2], hi[2];
 
     quo_put_u16(lo, (uint16_t)(span.first - FAMILY_ACCOUNTS));
     quo_put_u16(hi, (uint16_t)(span.end - FAMILY_ACCOUNTS));
-    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
-    /* Also rewrite the tables of the last level that no higher table overlaps. */
-    rocksdb_compactoptions_set_bottommost_level_compaction(options, FORCE_OPTIMIZED);
-    rocksdb_compact_range_cf_opt(database->db, database->families[family], options,
-                                 span.first > FAMILY_ACCOUNTS ? (const char *)lo : NULL, sizeof lo,
-                                 is_data && span.end < ACCOUNTS ? (const char *)hi : NULL,
-                                 sizeof hi);
-    rocksdb_compactoptions_destroy(options);
+    compact_range(database, family,
+                  span.first > FAMILY_ACCOUNTS ? quo_slice(lo, sizeof lo) : quo_slice(NULL, 0),
+                  is_data && span.end < ACCOUNTS ? quo_slice(hi, sizeof hi) : quo_slice(NULL, 0));
 }
 
 /* New tables are written before the old ones are deleted, but only of what stays. So the more has
@@ -390,6 +406,47 @@ static bool compact_and_deduct_garbage(struct quo_reclaim *reclaim,
     return is_done;
 }
 
+/* Returns the index of the first of SMALL_TABLES small tables that lie side by side, or -1. RocksDB
+ * lists the tables of a family by level, and below level 0 in the order of their keys. */
+static int find_small_tables(const struct quo_reclaim *reclaim, const rocksdb_livefiles_t *files)
+{
+    uint32_t run = 0;
+
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        const struct table table = get_table_file_info(files, i);
+        const int level = rocksdb_livefiles_level(files, i);
+
+        if (run > 0 && (level != rocksdb_livefiles_level(files, i - 1) ||
+                        table.family != get_table_file_info(files, i - 1).family))
+            run = 0;
+        const bool is_small =
+            level > 0 && table.family < QUO_DATABASE_FAMILIES && table.bytes < reclaim->least / 2;
+        run = is_small ? run + 1 : 0;
+        if (run == SMALL_TABLES)
+            return i + 1 - (int)run;
+    }
+    return -1;
+}
+
+/* RocksDB moves a table down as it is if no other overlaps it. So where keys ascend, every flush
+ * would leave one more open file for good. Returns whether there may be more to merge. */
+static bool merge_small_tables(const struct quo_reclaim *reclaim,
+                               const struct quo_database *database)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
+    const int first = find_small_tables(reclaim, files);
+    struct quo_slice lo, hi;
+
+    if (first >= 0 && has_disk_room_to_compact(reclaim, database)) {
+        lo.data = (const uint8_t *)rocksdb_livefiles_smallestkey(files, first, &lo.len);
+        hi.data = (const uint8_t *)rocksdb_livefiles_largestkey(
+            files, first + (int)SMALL_TABLES - 1, &hi.len);
+        compact_range(database, (uint32_t)get_table_file_info(files, first).family, lo, hi);
+    }
+    rocksdb_livefiles_destroy(files);
+    return first >= 0;
+}
+
 static int mark_asleep_and_get_timeout(struct quo_reclaim *reclaim)
 {
     atomic_store(&reclaim->is_asleep, true);
@@ -430,7 +487,8 @@ int quo_reclaim_compact_if_due(struct quo_reclaim *reclaim, const struct quo_dat
     /* This is also needed after a pass, which may have moved a table without rewriting it. */
     if (atomic_load(&reclaim->old_tables) > 0)
         count_old_format_tables(reclaim, database, true);
-    return is_passing || is_growing || atomic_load(&reclaim->old_tables) > 0
+    const bool is_merging = merge_small_tables(reclaim, database);
+    return is_passing || is_growing || is_merging || atomic_load(&reclaim->old_tables) > 0
                ? (int)reclaim->every_ms
                : mark_asleep_and_get_timeout(reclaim);
 }

@@ -1,4 +1,5 @@
-/* Reclaims the space of deleted records, and rewrites the tables of earlier releases.
+/* Reclaims the space of deleted records, merges small tables, and rewrites those of earlier
+ * releases.
  *
  * RocksDB compacts only when it is written to, so the last deletes would stay forever. This module
  * counts the deleted bytes of each partition, and compacts a span of partitions when a sixteenth of
@@ -53,6 +54,8 @@ void quo_reclaim_count_skipped_deletes(struct quo_reclaim *reclaim, struct quo_s
                                        uint64_t marks);
 /* Counts those that a listing had to skip in the key index. */
 void quo_reclaim_count_skipped_index_deletes(struct quo_reclaim *reclaim, uint64_t marks);
+/* Counts the bytes of a commit, after enough of which there may be new small tables. */
+void quo_reclaim_count_written_bytes(struct quo_reclaim *reclaim, uint64_t bytes);
 /* The partition of this key is to be compacted now, whatever it costs. */
 void quo_reclaim_request_compaction(struct quo_reclaim *reclaim, enum quo_family family,
                                     struct quo_slice key);

@@ -209,6 +209,7 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
         return QUO_ATTEMPT_NO_ROOM;
     }
     quo_trim_change_list_if_due(&s->trim, &s->database, s->directory, bytes);
+    quo_reclaim_count_written_bytes(&s->reclaim, bytes);
     return write_to_database(s, commit->batch->native, commit->sync, s->attempt_message);
 }
 
