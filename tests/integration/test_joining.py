@@ -14,7 +14,7 @@ import tempfile
 import unittest
 from unittest import mock
 
-from cluster import BIN, ROOT, die_with_parent, nightly, wait_until
+from cluster import BIN, ROOT, die_with_parent, wait_until
 from own_network import INSIDE, run_inside
 
 
@@ -152,7 +152,6 @@ class Foreground(unittest.TestCase):
              "import os, sys; os.kill(os.getpid(), 15); os.execvp('env', sys.argv[1:])",
              *self.command(1, "run absent.secret")]), 143)
 
-    @nightly
     def test_a_machine_token_in_the_list_lasts_until_a_rotation_and_no_longer(self) -> None:
         self.quorate("new a.secret 127.0.0.1")
         machine = self.start_machine(1)
@@ -171,7 +170,6 @@ class Foreground(unittest.TestCase):
         wait_until(lambda: "unauthenticated" in self.curl("v1/namespaces", header="leaked"), 30,
                    "the proxy has followed the list")
 
-    @nightly
     def test_the_advice_leads_out_of_the_loss_of_a_majority(self) -> None:
         self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3")
         machines = {number: self.start_machine(number) for number in (1, 2, 3)}
@@ -197,7 +195,6 @@ class Foreground(unittest.TestCase):
         cluster = json.loads((self.folder / f"{number}/map.json").read_text())
         return [proxy["host"] for proxy in cluster["proxies"]]
 
-    @nightly
     def test_a_revocation_waits_for_a_proxy_that_joined_later(self) -> None:
         self.quorate("new a.secret 127.0.0.1")
         for number, options in (1, ""), (2, "--proxy-only"):
@@ -212,7 +209,6 @@ class Foreground(unittest.TestCase):
         self.quorate(remedy[1])
         self.quorate("token revoke shop --wait 60")
 
-    @nightly
     def test_five_start_at_once_and_the_first_loses_its_volume(self) -> None:
         self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3")
         machines = {number: self.start_machine(number) for number in (5, 4, 3, 2, 1)}
@@ -228,7 +224,6 @@ class Foreground(unittest.TestCase):
         self.assertEqual(self.quorate("status").count(":7101"), 5)
         self.assertCountEqual(self.listed_proxies(1), [f"127.0.0.{one}" for one in machines])
 
-    @nightly
     def test_a_machine_with_a_new_address_has_joined_only_when_the_map_has_that(self) -> None:
         self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3")
         machines = {number: self.start_machine(number) for number in (1, 2, 3)}

@@ -12,7 +12,7 @@ from typing import Any
 import beat
 import browser
 from client import Client
-from cluster import ROOT, die_with_parent, in_threads, nightly, wait_until
+from cluster import ROOT, die_with_parent, in_threads, wait_until
 from printed import examples_of
 from quickstart import Quickstart
 from test_tutorial import Shell
@@ -113,12 +113,10 @@ class FarApart(RegionsTest):
     def test_a_session_travels_between_uvicorn_and_express(self) -> None:
         self.assert_follows([self.serve(UVICORN, 0), self.serve(EXPRESS, 1)], "/profile/{}", "{}")
 
-    @nightly
     def test_the_feed_on_two_servers(self) -> None:
         self.assert_follows([self.serve(FEED, 0), self.serve(FEED, 1)],
                             "/profile?user=feed_{}&text={}", '"{}"')
 
-    @nightly
     @unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
     def test_the_page_measures_stale_reads(self) -> None:
         tab = browser.Browser()
@@ -139,7 +137,6 @@ def compare_levels(tab: browser.Browser, port: int) -> str:
     return str(tab.run("$('staleness').textContent"))
 
 
-@nightly
 class Close(RegionsTest):
     trip_ms = 2
 
@@ -168,7 +165,7 @@ class Close(RegionsTest):
 
     def test_a_stop_ends_the_relay_and_a_start_reconnects(self) -> None:
         for words, text in (("cut b", "cut off"), ("status --regions", "region b, cut off"),
-                            ("restart proxy-2", "runs, but its region is cut off"),
+                            ("restart proxy-2 --regions", "runs, but its region is cut off"),
                             ("stop", "with regions: stopped"), ("heal", "not running"),
                             ("--regions", "region b\n")):
             self.assertIn(text, self.start.run(*words.split())[1])
