@@ -44,7 +44,7 @@ def is_cut_off(folder: Folder, name: str) -> bool:
 
 
 def await_start_without_quorum(processes: Processes, name: str) -> None:
-    if not wait_until(lambda: processes.ask(name, "/healthz").status == 200, READY_SECONDS):
+    if not wait_until(lambda: processes.ask(name, "/livez").status == 200, READY_SECONDS):
         raise processes.failure(name, "has not started")
     print(f"{name} runs, but its region is cut off: {processes.folder.command} heal")
 
