@@ -226,6 +226,7 @@ class Backup(BackupTest):
         with self.subTest("the commands of the page"):
             # Copies of a data directory are made on the machine of a node.
             page = (ROOT / "deploy/docs/backup.md").read_text().split("\n## Copies of a data")[0]
+            page = re.sub(r"--before 2\S+", "--before 2999-01-01T00:00Z", page)
             page += (ROOT / "deploy/docs/import.md").read_text()
             (self.folder / "deploy").symlink_to(ROOT / "deploy")
             (self.folder / "tuesday").rename(self.folder / "saturday")

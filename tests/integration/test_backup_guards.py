@@ -438,7 +438,7 @@ class Backups(GuardTest):
         with self.subTest("again, after all counters were deleted"):
             self.copy.batch({"op": "delete-counter", "ns": "social", "key": str(key)}
                             for key in range(150))
-            self.said("restore", "tuesday", cluster=self.target)
+            self.said("restore", "tuesday", "--merge", cluster=self.target)
             self.assertEqual(read_cluster(self.copy, ["social"]), read_cluster(self.q, ["social"]))
 
         with self.subTest("through a proxy whose batches cannot read them"):

@@ -115,7 +115,6 @@ class Destination(unittest.TestCase):
         self.assertIn("at the destination", self.back_up("1ms"))
         self.assertNotIn(first, self.whole())
 
-    @nightly
     def test_lost_local_backups_and_other_clusters_delete_nothing(self) -> None:
         self.back_up()
         first, = self.disk.glob("*/*/*/*Z")
@@ -136,7 +135,6 @@ class Destination(unittest.TestCase):
         self.assertRegex(self.quorate("restore", THERE, status=1),
                          f"(?s)several clusters.*{THERE}/{first.parts[-3]}, up to")
 
-    @nightly
     def test_damage_is_found_there_and_never_sent(self) -> None:
         self.back_up()
         copy, = self.disk.rglob("default.ndjson.gz")
@@ -161,7 +159,6 @@ class Destination(unittest.TestCase):
         os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
         return path
 
-    @nightly
     def test_a_damaged_backup_replaces_no_older_one(self) -> None:
         self.back_up()
         first, = self.whole()
@@ -174,7 +171,6 @@ class Destination(unittest.TestCase):
         self.quorate(*job)
         self.assertNotIn(first, self.whole())
 
-    @nightly
     def test_restore_turns_to_another_machine(self) -> None:
         for machine, colour in ("one", "red"), ("two", "green"), ("one", "white"):
             self.job[1] = self.folder / machine
@@ -194,17 +190,14 @@ class Destination(unittest.TestCase):
             lost.write_bytes(bytes(lost.stat().st_size))
         self.assertIn("no whole backup", self.quorate("restore", THERE, "--merge", status=1))
 
-    @nightly
     def test_damage_under_encryption_replaces_no_older_backup(self) -> None:
         self.encrypt()
         self.test_a_damaged_backup_replaces_no_older_one()
 
-    @nightly
     def test_damage_under_encryption_leads_to_another_machine(self) -> None:
         self.encrypt()
         self.test_restore_turns_to_another_machine()
 
-    @nightly
     def test_an_increment_does_not_count_before_its_full_backup(self) -> None:
         self.back_up()
         before = self.whole()
@@ -217,7 +210,6 @@ class Destination(unittest.TestCase):
         self.assert_restores(THERE, "blue")
         self.assertEqual(self.whole(), before)
 
-    @nightly
     def test_a_job_for_one_namespace_does_not_pass_for_all(self) -> None:
         self.quorate("backup", self.folder / "all", "--keep=1d", "--copy-to", THERE)
         self.back_up()
@@ -225,7 +217,6 @@ class Destination(unittest.TestCase):
         place, = re.findall(r"(\S+), up to .*bank", said)
         self.assert_restores(place, "blue")
 
-    @nightly
     def test_no_error_shows_the_password_of_a_connection_string(self) -> None:
         secret = destinations.sftp_remote().split()[-1]
         self.config.write_text(

@@ -136,6 +136,29 @@ class Foreground(unittest.TestCase):
         (self.folder / "1/store").mkdir(parents=True)
         self.assert_refused("run a.secret", "a node that was set up by hand")
 
+    def test_a_machine_backs_up_to_its_destination_and_spares_its_volume(self) -> None:
+        (volume := self.folder / "1").mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2g", "tmpfs", volume], check=True)
+        self.addCleanup(subprocess.check_call, ["umount", "--lazy", volume])
+        (config := self.folder / "own.conf").write_text(
+            f"[offsite]\ntype = alias\nremote = {self.folder}/there\n")
+        with mock.patch.dict(os.environ, RCLONE_CONFIG=str(config)):
+            self.quorate("new a.secret 127.0.0.1 --backup-to offsite:")
+        with mock.patch.dict(os.environ, QUORATE_BACKUP_OPTIONS="14d"):
+            self.assertIn("include --keep", self.quorate("run a.secret", 2))
+        self.assert_refused("run --back-up", "has joined a cluster")
+        self.start_machine(1)
+        self.await_words(1, ": joined")
+        self.assertIn("There is no backup yet", self.quorate("status --wait 100"))
+        self.quorate("token add shop --write default")
+        self.assertIn("Copied to offsite:", self.quorate("run --back-up"))
+        self.assertIn("shop", next(self.folder.glob("there/*/*/*/manifest.json")).read_text())
+        wait_until(lambda: re.search(r"(?i)destination.* \d+ s", self.quorate("status")), 30,
+                   "the status has its age")
+        with open(next(volume.glob("backups/chains/*Z")) / "large", "wb") as large:
+            large.truncate(shutil.disk_usage(volume).free + (100 << 20))
+        self.assertIn("a disk that a node needs too", self.quorate("run --back-up", 1))
+
     def test_a_trial_serves_other_addresses_until_it_is_stopped(self) -> None:
         trial = self.start(1, "try run", QUORATE_LISTEN="0.0.0.0", QUORATE_NODES="1",
                            QUORATE_PROXIES="1", QUORATE_PORT="8080")

@@ -1,11 +1,13 @@
 """Lists, chooses and changes namespaces, and names the command that adds one."""
 import argparse
+import contextlib
 import shlex
 import time
 import urllib.parse
+from http.client import HTTPException
 from typing import Any, Dict, List, Optional
 
-from cluster.client import Client, Failure, Misuse, Refused
+from cluster.client import CONNECT_SECONDS, Client, Failure, Misuse, Refused, urls_of
 from cluster.connections import Connections
 from cluster.plans import PLANS
 
@@ -42,6 +44,14 @@ def add_choice(parser: argparse.ArgumentParser) -> None:
 
 def list_namespaces(connections: Connections) -> Any:
     return connections.call(lambda client: client.get("/v1/namespaces"))
+
+
+def find_cluster(client: Client, args: argparse.Namespace) -> str:
+    """Returns the cluster's id, or "" if no proxy tells it at once."""
+    for url in urls_of(args):
+        with contextlib.suppress(Failure, OSError, HTTPException):
+            return str(client.again(url, CONNECT_SECONDS).get("/v1/namespaces")["cluster"])
+    return ""
 
 
 def choose(all_of_them: List[Dict[str, Any]], names: Optional[List[str]], where: str) \

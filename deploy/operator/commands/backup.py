@@ -8,9 +8,11 @@ import re
 import sqlite3
 import stat
 import sys
+import threading
+from http.client import HTTPException
 from itertools import chain
 from itertools import count as count_from
-from typing import Dict, List, Optional, Tuple
+from typing import Dict, Iterator, List, NamedTuple, Optional, Tuple
 
 from cluster.client import Client, Failure, Misuse, Refused
 from cluster.connections import Connections, SnapshotLost, connect
@@ -36,6 +38,17 @@ from terminal.progress import Progress, amount, warn
 
 # This matches the line of a value that never expires. Inside a value, quotation marks are escaped.
 PERMANENT = re.compile(rb'(?m)^(?!.*,"expires":")(\{"op":"(?:put|append)".*)\}$')
+# A service must tell a failed upload, after which it waits for the next hour, from other trouble.
+ONLY_HERE = os.EX_TEMPFAIL
+
+
+class Made(NamedTuple):
+    """The `ages` and the `trouble` are for the report to the cluster."""
+
+    status: int
+    ages: Dict[str, str]
+    trouble: Optional[Failure]
+    kept: Optional[rotation.Rotation]
 
 
 def register(subparsers) -> None:
@@ -84,8 +97,8 @@ def forget(directory: str, names: List[str]) -> None:
     if not is_remote(directory):
         rotation.forget(pathlib.Path(directory), names)
         return
-    with downloading(directory, is_restore=True) as (shelf, download):
-        rotation.forget(pathlib.Path(shelf), names)
+    with downloading(directory) as (download, name):
+        rotation.forget(download.folder / download.choose_shelf(is_restore=True) / name, names)
         download.remote.upload(download.folder, (
             str(mark.relative_to(download.folder))
             for mark in download.folder.rglob(f"*{FORGOTTEN}")))
@@ -94,7 +107,7 @@ def forget(directory: str, names: List[str]) -> None:
 def run_backup(client: Client, args: argparse.Namespace) -> int:
     if args.forget:
         if any((args.keep, args.base_every, args.chain, args.since, args.namespace, args.metrics,
-                args.no_snapshot, args.skip_unavailable)):
+                args.no_snapshot, args.skip_unavailable, args.copy_keep)):
             raise Misuse("--forget makes no backup; give it only the directory")
         forget(args.directory, args.forget)
         return 0
@@ -108,16 +121,61 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
         raise Misuse("--base-every is for a directory of backups; add --keep")
     if args.copy_to and not args.keep:
         raise Misuse("--copy-to is for a directory of backups; add --keep")
+    if args.copy_keep and args.copy_to in (None, "none"):
+        raise Misuse("--copy-keep is for a destination; add --copy-to")
     if is_remote(args.directory) and not re.search(r"\d:\d", args.directory):  # not a time of day
         warn(f"{args.directory} is a local directory here; --copy-to names a destination")
+    made = run_job(client, args)
+    if made.status or not made.kept or args.copy_to in (None, "none"):
+        reporting.report(client, args, made.trouble, **made.ages)
+        return made.status
     try:
-        return run_job(client, args)
+        with going_on(client, args):
+            Upload(made.kept, args.copy_to).run()
+    except (Failure, OSError) as failure:
+        print(f"quorate: the backup is only on this machine: {failure}", file=sys.stderr)
+        reporting.report(client, args, failure, **made.ages)
+        return ONLY_HERE if os.environ.get("QUORATE_BACKUP_AS_SERVICE") else 3
+    reporting.report(client, args, made.trouble, **made.ages,
+                     destination_age_seconds=made.ages["age_seconds"])
+    return 0
+
+
+@contextlib.contextmanager
+def going_on(client: Client, args: argparse.Namespace) -> Iterator[None]:
+    """Makes local backups for as long as an upload lasts, because no timer starts a job that is
+    still running. A limit on its time would keep a large backup from ever arriving."""
+    def go_on() -> None:
+        while not has_ended.wait(args.max_age / 3 if args.max_age else None):
+            try:
+                made = run_job(client, args)
+                reporting.report(client, args, made.trouble, **made.ages)
+            except (Failure, OSError, HTTPException) as failure:
+                warn(f"a backup during the upload has failed: {failure}")
+
+    has_ended, thread = threading.Event(), threading.Thread(target=go_on, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        has_ended.set()
+        if sys.exc_info()[0] is not KeyboardInterrupt:
+            thread.join()
+
+
+def run_job(client: Client, args: argparse.Namespace) -> Made:
+    """Makes one backup on this machine. It reports only a failure."""
+    stack = contextlib.ExitStack()
+    try:
+        return make_next(client, argparse.Namespace(**vars(args)), stack)
     except (Failure, OSError) as failure:
         reporting.report(client, args, failure)
         raise
+    finally:
+        stack.close()
 
 
-def run_job(client: Client, args: argparse.Namespace) -> int:
+def make_next(client: Client, args: argparse.Namespace, stack: contextlib.ExitStack) -> Made:
     # A timer that names a new directory each time must not start a new series each time.
     label = os.path.abspath(args.directory if args.keep else os.path.join(args.directory, ".."))
     if args.metrics and not args.metrics.exists():
@@ -132,6 +190,7 @@ def run_job(client: Client, args: argparse.Namespace) -> int:
         kept = rotation.Rotation(args, listed.get("cluster", ""), clock_error, min((
             read_time(Tracker(source, one, Progress(False)).probe()) for one in
             choose(listed["namespaces"], args.namespace, "the cluster")[:1]), default=0))
+        stack.callback(kept.claim.release)
         kept.delete_old()  # this may make the room that the backup needs
         kept.advise_on_earlier_jobs()
         earlier, is_base = kept.find_earlier()
@@ -150,24 +209,13 @@ def run_job(client: Client, args: argparse.Namespace) -> int:
     if earlier:
         print(f"To restore it, keep {earlier.folder} and the backups that it needs."
               if "since" in manifest else "It is a full backup, and needs no earlier one.")
-    if kept:
-        kept.finish()
+    trouble = kept.finish() if kept else None
     if status:
-        return status
+        return Made(status, {}, Failure("it lacks partitions that had no quorum"), kept)
     made = manifest["contains_writes_before"]
     if args.metrics:
         gauges.write_gauge(args.metrics, gauges.BACKUP, {label: made})
-    if not kept or args.copy_to in (None, "none"):
-        reporting.report(client, args, age_seconds=made)
-        return 0
-    try:
-        Upload(kept, args.copy_to).run()
-    except Failure as failure:
-        print(f"quorate: the backup is only on this machine: {failure}", file=sys.stderr)
-        reporting.report(client, args, failure, age_seconds=made)
-        return 3
-    reporting.report(client, args, age_seconds=made, destination_age_seconds=made)
-    return 0
+    return Made(0, {"age_seconds": made}, trouble, kept)
 
 
 def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Archive],
@@ -208,6 +256,8 @@ def back_up(source: Connections, args: argparse.Namespace, earlier: Optional[Arc
         manifest.update(save_tokens(connections, listed.get("cluster", ""), not args.namespace))
         if is_chain:
             manifest["cluster"] = listed["cluster"]
+        elif "cluster" in listed:  # Earlier releases take the other name for the mark of a chain.
+            manifest["origin"] = listed["cluster"]
         if earlier and any("changes" in entry for entry in manifest["namespaces"]):
             path = os.path.relpath(earlier.folder, archive.folder.resolve())
             manifest["since"] = {"id": earlier.manifest["id"], "directory": path}

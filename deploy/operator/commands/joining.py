@@ -78,9 +78,12 @@ def register(subparsers) -> None:
                            "service")
     join.add_argument("--as-service", action="store_true", help=argparse.SUPPRESS)
     foreground = command("run", "join and stay in the foreground, for containers",
-                         "Joins without systemd, runs the node and the proxy until SIGTERM, and "
-                         "renews their certificates. It keeps everything in QUORATE_DATA "
+                         "Joins without systemd, runs the node and the proxy until SIGTERM, "
+                         "renews their certificates, and makes hourly backups with the options in "
+                         "QUORATE_BACKUP_OPTIONS (--keep 14d). It keeps everything in QUORATE_DATA "
                          "(/var/lib/quorate).")
+    foreground.add_argument("--back-up", action="store_true",
+                            help="in a running container, only make its hourly backup now")
     foreground.set_defaults(wait=True)
     for parser in join, foreground:
         _add_machine_options(parser)

@@ -4,34 +4,45 @@ import json
 import os
 import sqlite3
 import sys
-from itertools import takewhile
+from itertools import chain, takewhile
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 from cluster.client import Client, Failure, Misuse
 from cluster.connections import Connections, connect
-from cluster.namespaces import add_choice, list_namespaces
+from cluster.namespaces import add_choice, find_cluster, list_namespaces
 from cluster.wire import moment, now
 from copies.archive import Archive, Chain
-from copies.choosing import Choice, open_backups
+from copies.choosing import Choice, add_before, open_backups, tell_origin
 from copies.contents import Contents
 from copies.fence import own_fence
 from copies.fitting import check_fit, check_quota, stored_size
-from copies.index import Subject, temporary_database
+from copies.index import Subject, subjects_of, temporary_database
+from copies.journal import Journal
+from copies.lease import Lease
 from copies.present import Present, find_other_collection, find_other_keys, read_missing
 from copies.records import Reader
 from copies.sending import CONDITIONAL, Sender
 from copies.settings import prepare_namespaces, restore_settings, tell_settings
 from copies.taking import tell
 from copies.tokens import SavedTokens
-from copies.verdict import Finding, conclude, judge_entries
+from copies.verdict import Evidence, Finding, conclude, judge_entries
 from tables.lines import Item, is_over, read_lines
 from terminal.progress import Progress, amount, quantity
+from terminal.streams import interruptible
 
 MERGE = ("restore into an empty namespace, or add --merge: the backup's keys are then overwritten, "
          "and all others stay. --only-missing leaves existing keys alone.")
 # With --merge, the comparison stops after this many keys for each line of the backup, because
 # reading more would cost more than it can save.
 READ_MAX = 2
+CHANGED = ("clients have changed it since this backup was restored, so nothing was written. "
+           "--only-missing would bring back what they have deleted, and --merge would also "
+           "overwrite what they have written")
+Plan = List[Tuple[Dict[str, Any], Contents, Present]]
+
+
+class NotEmpty(Failure):
+    """A namespace has data that is not in the backup."""
 
 
 def register(subparsers) -> None:
@@ -39,8 +50,8 @@ def register(subparsers) -> None:
         "restore", help="restore a backup",
         description="Restores a backup into a cluster of any size that has the backup's "
                     "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
-                    "is restored, 3 if the backup is incomplete or another one was passed over, "
-                    "else 1.")
+                    "is restored, 3 if the backup is incomplete, another one was passed over, or "
+                    "clients have changed what an earlier run restored, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="a backup, or the directory of --keep for each namespace's newest "
                              "whole one; an increment is restored with the backups that it needs. "
@@ -53,6 +64,7 @@ def register(subparsers) -> None:
                         help="restore only what the cluster lacks, and overwrite nothing, except "
                              "keys that are created meanwhile in kinds lww and crdt")
     add_choice(parser)
+    add_before(parser)
     parser.add_argument("--prefix", action="append", metavar="TEXT",
                         help="only keys, timelines, sets and counters that begin with this; may "
                              "be repeated")
@@ -91,8 +103,8 @@ def find_present(connections: Connections, contents: Contents, namespace: Dict[s
     if remedy and not other:
         other = find_other_collection(map(json.loads, reader.collections()), kept())
     if other:
-        raise Failure(f"the namespace {name} is not empty: {Subject(*other)} is not as in the "
-                      f"backup\n  What to do: {remedy}")
+        raise NotEmpty(f"the namespace {name} is not empty: {Subject(*other)} is not as in the "
+                       f"backup\n  What to do: {remedy}")
     return present
 
 
@@ -109,12 +121,11 @@ def read_existing(connections: Connections, namespace: Dict[str, Any], prefix: b
 
 
 def plan_restore(connections: Connections, there: List[Dict[str, Any]], chains: List[Chain],
-                 args: argparse.Namespace, database: sqlite3.Connection) \
-        -> List[Tuple[Dict[str, Any], Contents, Present]]:
+                 args: argparse.Namespace, database: sqlite3.Connection) -> Plan:
     """Checks all that can be checked without writing. Returns what goes into which namespace."""
     given = sorted(set(map(os.fsencode, args.prefix or [""])))
     prefixes = [one for place, one in enumerate(given) if not one.startswith(tuple(given[:place]))]
-    parts = [[Contents(chain, prefix, database) for prefix in prefixes] for chain in chains]
+    parts = [[Contents(files, prefix, database) for prefix in prefixes] for files in chains]
     namespaces = check_fit(connections.clients[0], there, [
         {**some[0].entry, "name": args.into or some[0].entry["name"]} for some in parts])
     for place, prefix in enumerate(prefixes):
@@ -143,6 +154,29 @@ def plan_restore(connections: Connections, there: List[Dict[str, Any]], chains: 
     return plan
 
 
+def leave_out_all(connections: Connections, plan: Plan) -> None:
+    """This is for a backup that has been restored before. Whatever is missing now was deleted, so
+    nothing may be written, unless the namespaces have been emptied altogether."""
+    is_empty, at, deleted = True, moment(now()), ""
+    for namespace, contents, _ in plan:
+        there = (line for piece in Reader(connections, namespace, prefix=contents.prefix).pieces(
+            lambda _: None) for line in piece.data.splitlines())
+        if first := next(there, None):
+            is_empty = False
+            contents.leave_out(chain([first], there))
+        deleted = deleted or next((f"{namespace['name']} lacks {subjects_of(item)[0]}"
+                                   for item in map(json.loads, contents.lines())
+                                   if not is_over(item, at)), "")
+    if is_empty:
+        return
+    if deleted:
+        raise NotEmpty(f"this backup has been restored before, and {deleted}, which a client may "
+                       "have deleted since\n  What to do: to bring back all that is missing, add "
+                       "--only-missing.")
+    for _, _, present in plan:
+        present.is_all = True
+
+
 def find_proxy(connections: Connections) -> Client:
     """Returns a client for a proxy that answers."""
     def ask(client: Client) -> Client:
@@ -151,74 +185,135 @@ def find_proxy(connections: Connections) -> Client:
     return connections.call(ask)
 
 
+def is_plain(args: argparse.Namespace) -> bool:
+    return not (args.merge or args.only_missing)
+
+
 def run_restore(client: Client, args: argparse.Namespace) -> int:
     if "" in (args.prefix or []):
         raise Misuse("--prefix is empty; to restore everything, leave it out")
     if args.into == "":
         raise Misuse("--into is empty; it should be the name of a namespace")
-    with open_backups(args.directory, args.namespace, True) as choice:
-        return restore(client, args, choice)
+    with interruptible():
+        own = find_cluster(client, args)
+        # The hourly job may have sent half of an interrupted restore to the same destination.
+        with open_backups(args, True, own, lambda cluster: is_plain(args) and cluster != own and
+                          Journal(own).has("begun", cluster, args.into)) as choice:
+            tell_origin(choice.chains, own)
+            with connect(client, args) as connections:
+                listed = list_namespaces(connections)
+                with Lease(connections, listed["namespaces"]) as lease:
+                    return Restore(connections, args, choice, lease,
+                                   Journal(listed.get("cluster", ""))).run()
 
 
-def restore(client: Client, args: argparse.Namespace, choice: Choice) -> int:
-    chains, damaged, passed_over = choice
-    entries, expired = [files[-1][1] for files in chains], 0
-    sources: Dict[Archive, List[str]] = {}
-    for archive, entry in (files[-1] for files in chains):
-        sources.setdefault(archive, []).append(entry["name"])
-    if args.into and len(entries) != 1:
-        raise Misuse("--into restores one namespace of the backup; name it with --namespace")
-    # By then, the name that was given may stand for a later backup.
-    again = "Restore again from " + ", and from ".join(
-        str(archive.folder) + "".join(f" --namespace {name}" for name in names if len(sources) > 1)
-        for archive, names in sources.items()) + ": it continues where it stopped."
-    tokens = SavedTokens(sources)
-    targets = [{**entry, "name": args.into or entry["name"],
-                "largest_value": max(one["largest_value"] for _, one in files)}
-               for entry, files in zip(entries, chains)]
-    with Progress() as progress, connect(client, args) as connections, \
-            temporary_database() as database:
+class Restore:
+    """One run, from the settings through the data to the tokens. The journal gets a note when it
+    has begun to write, and another when all the data is in."""
+
+    def __init__(self, connections: Connections, args: argparse.Namespace, choice: Choice,
+                 lease: Lease, journal: Journal) -> None:
+        self._connections, self._args = connections, args
+        self._choice, self._lease, self._journal = choice, lease, journal
+        self._entries = [files[-1][1] for files in choice.chains]
+        if args.into and len(self._entries) != 1:
+            raise Misuse("--into restores one namespace of the backup; name it with --namespace")
+        self._sources: Dict[Archive, List[str]] = {}
+        for archive, entry in (files[-1] for files in choice.chains):
+            self._sources.setdefault(archive, []).append(entry["name"])
+        self._tokens = SavedTokens(self._sources)
+        self._targets = [{**entry, "name": args.into or entry["name"],
+                          "largest_value": max(one["largest_value"] for _, one in files)}
+                         for entry, files in zip(self._entries, choice.chains)]
+        self._job = (sorted((one.manifest["id"], names) for one, names in self._sources.items()),
+                     args.into, sorted(set(args.prefix or [])))
+
+    def run(self) -> int:
+        args, (chains, damaged, passed_over) = self._args, self._choice
         if args.tokens:
-            tokens.check(find_proxy(connections))
+            self._tokens.check(find_proxy(self._connections))
         if args.settings:
-            prepare_namespaces(find_proxy(connections), targets)
-        listed = list_namespaces(connections)
-        plan = plan_restore(connections, listed["namespaces"], chains, args, database)
-        try:
-            for namespace, contents, present in plan:
-                entry = contents.entry
-                progress.begin(namespace["name"], entry["lines"] - present.count)
-                with own_fence(connections, listed, namespace["name"]) as fence:
-                    sender = Sender(connections, namespace, progress, entry["file"], fence,
-                                    restores=True, only_missing=args.only_missing)
-                    sender.send(read_missing(contents.lines(), entry, present, progress))
-                entry["keys"] -= sender.existing
-                expired += sender.expired
-        except Failure as failure:
-            raise Failure(f"{failure}\n  {again}") from None
-        except KeyboardInterrupt:
-            print(f"\nquorate: {again}", file=sys.stderr)
-            raise
-        client = find_proxy(connections)
-    print(f"restored {tell([contents.entry for _, contents, _ in plan])}: {amount(progress.size)} "
-          f"as JSON lines, in {progress.seconds():.1f} s")
-    if moments := [archive.manifest["contains_writes_before"] for archive in sources]:
-        print(f"They are as they were at or after {min(moments)}.")
-    if count := sum(present.count for _, _, present in plan):
-        print(f"{quantity(count, 'keys')} {'was' if count == 1 else 'were'} there already.")
-    if expired:
-        print(f"Left out, because they have expired since: {quantity(expired, 'values')}.")
-    there = restore_settings(client, targets) if args.settings else \
-        {one["name"]: one for one in listed["namespaces"]}
-    for target in targets if not args.prefix else []:
-        tell_settings(client, there[target["name"]], target)
-    # The tokens come last, so that no application sees half of the data.
-    if args.tokens:
-        tokens.restore(client)
-    elif not (args.prefix or args.namespace):
-        tokens.tell_missing(client)
-    if len({files[-1][0] for files in chains if files[-1][1]["kind"] == "cas"}) > 1:
-        passed_over["the copy"] = (Finding.NOT_CHECKED, "its namespaces of kind cas are of several "
-                                   "moments, so it may have half of an atomic batch between them")
-    return conclude([], {**judge_entries(entries), **passed_over, **dict.fromkeys(
-        damaged, (Finding.INCOMPLETE, "it is damaged, so an earlier backup was restored"))})
+            prepare_namespaces(find_proxy(self._connections), self._targets)
+        listed = list_namespaces(self._connections)
+        evidence = self._restore_data(listed)
+        client = find_proxy(self._connections)
+        there = restore_settings(client, self._targets) if args.settings else \
+            {one["name"]: one for one in listed["namespaces"]}
+        for target in self._targets if not args.prefix else []:
+            tell_settings(client, there[target["name"]], target)
+        # The tokens come last, so that no application sees half of the data.
+        if args.tokens:
+            self._lease.extend()
+            self._tokens.restore(client)
+        elif not (args.prefix or args.namespace):
+            self._tokens.tell_missing(client)
+        # Once a recovery is complete, a later restore may well mean this cluster's own backups.
+        for archive in self._sources if args.into or not (args.prefix or args.namespace) else []:
+            self._journal.forget("begun", archive.origin, args.into)
+        if len({files[-1][0] for files in chains if files[-1][1]["kind"] == "cas"}) > 1:
+            evidence["the copy"] = (
+                Finding.NOT_CHECKED, "its namespaces of kind cas are of several moments, so it may "
+                "have half of an atomic batch between them")
+        return conclude([], {**judge_entries(self._entries), **passed_over, **evidence,
+                             **dict.fromkeys(damaged, (Finding.INCOMPLETE, "it is damaged, so an "
+                                                       "earlier backup was restored"))})
+
+    def _has_let_clients_in(self) -> bool:
+        """The tokens show this even to another machine, unless they are the cluster's own."""
+        return self._journal.has("ended", self._job) or self._args.tokens and \
+            all(one.origin != self._journal.cluster for one in self._sources) and \
+            self._tokens.are_in_use(find_proxy(self._connections))
+
+    def _restore_data(self, listed: Dict[str, Any]) -> Evidence:
+        is_in_use = is_plain(self._args) and self._has_let_clients_in()
+        with temporary_database() as database:
+            try:
+                plan = plan_restore(self._connections, listed["namespaces"], self._choice.chains,
+                                    self._args, database)
+                if is_in_use:
+                    leave_out_all(self._connections, plan)
+            except NotEmpty:
+                if not (is_in_use and self._args.tokens):
+                    raise
+                return {"the data": (Finding.NOT_CHECKED, CHANGED)}
+            for archive in self._sources if is_plain(self._args) else []:
+                self._journal.note("begun", archive.origin, self._args.into)
+            self._send(listed, plan)
+        self._lease.extend()
+        self._journal.note("ended", self._job)
+        return {}
+
+    def _send(self, listed: Dict[str, Any], plan: Plan) -> None:
+        # By then, the name that was given may stand for a later backup.
+        again = "Restore again from " + ", and from ".join(
+            str(archive.folder) + "".join(
+                f" --namespace {name}" for name in names if len(self._sources) > 1)
+            for archive, names in self._sources.items()) + ": it continues where it stopped."
+        expired = 0
+        with Progress() as progress:
+            try:
+                for namespace, contents, present in plan:
+                    entry = contents.entry
+                    progress.begin(namespace["name"], entry["lines"] - present.count)
+                    if present.is_all:
+                        continue
+                    with own_fence(self._connections, listed, namespace["name"],
+                                   self._lease) as fence:
+                        sender = Sender(self._connections, namespace, progress, entry["file"],
+                                        fence, restores=True, only_missing=self._args.only_missing)
+                        sender.send(read_missing(contents.lines(), entry, present, progress))
+                    entry["keys"] -= sender.existing
+                    expired += sender.expired
+            except Failure as failure:
+                raise Failure(f"{failure}\n  {again}") from None
+            except KeyboardInterrupt:
+                print(f"\nquorate: {again}", file=sys.stderr)
+                raise
+        print(f"restored {tell([contents.entry for _, contents, _ in plan])}: "
+              f"{amount(progress.size)} as JSON lines, in {progress.seconds():.1f} s")
+        if moments := [archive.manifest["contains_writes_before"] for archive in self._sources]:
+            print(f"They are as they were at or after {min(moments)}.")
+        if count := sum(present.count for _, _, present in plan):
+            print(f"{quantity(count, 'keys')} {'was' if count == 1 else 'were'} there already.")
+        if expired:
+            print(f"Left out, because they have expired since: {quantity(expired, 'values')}.")

@@ -12,15 +12,17 @@ from typing import Callable, Iterable, Iterator, List, NamedTuple, Optional, Tup
 
 from cluster.client import Client, Failure, Misuse
 from cluster.connections import Connections, connect
-from cluster.namespaces import add_choice, choose, list_namespaces
+from cluster.namespaces import add_choice, choose, find_cluster, list_namespaces
 from cluster.wire import Document
 from copies.archive import Chain
-from copies.choosing import Choice, open_backups
+from copies.choosing import Choice, add_before, open_backups, tell_origin
 from copies.contents import Contents
 from copies.differing import find_differences
 from copies.history import find_replicas, is_repeat
 from copies.increments import ChainBroken, Tracker, read_tail
 from copies.index import Index, Subject, temporary_database
+from copies.listing import list_backups
+from copies.rclone import is_remote
 from copies.records import Reader
 from copies.taking import counted, one_moment, tell, with_attempts
 from copies.verdict import Evidence, Finding, conclude, judge_entries
@@ -29,6 +31,7 @@ from mirror.folder import check_source, check_target, is_mirror
 from mirror.ledger import FILE, Ledger
 from mirror.second_cluster import find_expiry_limit
 from terminal.progress import Progress, quantity, warn
+from terminal.streams import interruptible
 
 NAMED_MAX = 100  # differences of each namespace
 
@@ -44,7 +47,7 @@ class Copy(NamedTuple):
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "verify", help="check a backup, or compare a backup or a mirror with the cluster",
+        "verify", help="list or check backups, or compare one or a mirror with the cluster",
         description="Checks that a backup and the earlier ones that it needs are undamaged. With "
                     "--cluster or --to, it compares every record with the cluster, while that "
                     "serves clients. Exit status: 0 if nothing is damaged or differs, 3 if "
@@ -54,6 +57,10 @@ def register(subparsers) -> None:
     parser.add_argument("--cluster", action="store_true", help="compare a backup with the cluster")
     second_cluster.add_options(parser, is_required=False)
     add_choice(parser)
+    add_before(parser)
+    parser.add_argument("--list", action="store_true",
+                        help="only list all backups there, with their clusters, moments and sizes, "
+                             "and whether all their files are there")
     parser.set_defaults(run=run_verify, outlasts_proxies=True)
 
 
@@ -215,9 +222,18 @@ def verify_mirror(client: Client, args: argparse.Namespace) -> int:
 
 
 def run_verify(client: Client, args: argparse.Namespace) -> int:
+    if args.list:
+        if args.cluster or args.to or args.namespace or args.before:
+            raise Misuse("--list shows all backups; give it only the directory")
+        with interruptible():
+            return list_backups(args.directory)
     if is_mirror(pathlib.Path(args.directory)):
+        if args.before:
+            raise Misuse(f"--before is for backups, and {args.directory} is a mirror's directory")
         return verify_mirror(client, args)
     if args.to:
         raise Misuse(f"--to is for the directory of a mirror, and {args.directory} is none")
-    with open_backups(args.directory, args.namespace) as choice:
+    own = find_cluster(client, args) if args.cluster or is_remote(args.directory) else ""
+    with interruptible(), open_backups(args, False, own, lambda one: one == own) as choice:
+        tell_origin(choice.chains, own)
         return verify_backup(client, args, choice)

@@ -29,7 +29,7 @@ from cluster.client import Failure, Misuse
 from cluster.wire import Document
 from copies.files import (Claim, create_file, explain, lock_folder, replace_file, sync_folder,
                           take_lock)
-from copies.reserve import Reserve
+from copies.reserve import LOWER_KEEP, Reserve
 from terminal.progress import warn
 
 MANIFEST = "manifest.json"
@@ -50,6 +50,10 @@ Chain = List[Tuple["Archive", Document]]
 
 class Damaged(Failure):
     """The backup cannot be used."""
+
+
+class Unreadable(Damaged):
+    """The backup may well be whole, so no older one is restored in its place."""
 
 
 def pack(block: bytes) -> bytes:
@@ -97,7 +101,7 @@ def writing_to(folder: pathlib.Path) -> Iterator[None]:
         yield
     except OSError as error:
         raise Failure(f"{folder} cannot take the backup: {error.strerror}; nothing is left of it\n"
-                      "  What to do: free some space, lower --keep, or choose another directory."
+                      f"  What to do: free some space, {LOWER_KEEP}, or choose another directory."
                       ) from None
 
 
@@ -185,7 +189,7 @@ def reading(path: pathlib.Path) -> Iterator[BinaryIO]:
     except zlib.error as error:
         raise report_damage(path, f"cannot be unpacked: {error}") from None
     except OSError as error:
-        raise Damaged(f"{path} cannot be read: {explain(error, path.parent)}") from None
+        raise Unreadable(f"{path} cannot be read: {explain(error, path.parent)}") from None
 
 
 def unpack(file: BinaryIO, path: pathlib.Path, on_read: Callable[[bytes], object] = len,
@@ -221,13 +225,19 @@ class Archive:
     def entries(self) -> Dict[str, Document]:
         return {entry["name"]: entry for entry in self.namespaces}
 
+    @property
+    def origin(self) -> str:
+        """Returns its cluster's id. Up to release 0.6.0, only backups of chains recorded that."""
+        return str(self.manifest.get("cluster") or self.manifest.get("origin", ""))
+
     @staticmethod
     def _read_manifest(path: pathlib.Path) -> Document:
         with reading(path) as file, contextlib.suppress(ValueError, TypeError, KeyError):
             manifest: Document = json.loads(file.read().decode())
             if manifest["format"] not in (FORMAT, INCREMENT, PARTIAL):
-                raise Damaged(f"{path} has format {manifest['format']}, which this program does "
-                              "not know\n  What to do: restore with the release that made it.")
+                raise (Unreadable if is_intact(manifest) else Damaged)(
+                    f"{path} has format {manifest['format']}, which this program does not "
+                    "know\n  What to do: restore with the release that made it.")
             if is_intact(manifest):
                 return manifest
         raise report_damage(path, "is damaged, or is not the manifest of a backup")
@@ -294,7 +304,8 @@ class Archive:
                     part = age % parts if age else random.randrange(parts)
                     archive.check_link(entry, part, parts)
             except Damaged as found:
-                damage = damage or found  # the other namespaces may need their marks too
+                # The other namespaces may need their marks too.
+                damage = found if isinstance(found, Unreadable) else damage or found
         if damage:
             raise damage
         return chains

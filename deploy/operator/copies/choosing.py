@@ -1,16 +1,19 @@
 """Chooses the backup that restore and verify read for each namespace, and checks its files."""
+import argparse
 import contextlib
+import datetime
 import pathlib
+import posixpath
 import shlex
 from typing import Callable, Dict, Iterator, List, NamedTuple, Optional
 
-from cluster.client import Failure
+from cluster.client import Failure, Misuse
 from cluster.namespaces import choose
-from cluster.wire import Document
-from copies.archive import MANIFEST, Archive, Chain, Damaged
+from cluster.wire import Document, format_seconds, moment, parse_moment
+from copies.archive import MANIFEST, Archive, Chain, Damaged, Unreadable
 from copies.downloading import Download, downloading
 from copies.rclone import is_remote
-from copies.shelf import LATEST, History, Shelf, is_shelf, tell_chain
+from copies.shelf import LATEST, History, Shelf, is_shelf, tell_chain, time_of
 from copies.verdict import Evidence, Finding
 from terminal.progress import warn
 
@@ -31,26 +34,75 @@ class Choice(NamedTuple):
         return min((files[-1][0].folder.name for files in self.chains), default="")
 
 
+def _read_moment(text: str) -> str:
+    with contextlib.suppress(ValueError, OverflowError):
+        if (when := parse_moment(text)).tzinfo and when.year >= 1970:
+            return moment(when.astimezone(datetime.timezone.utc))
+    raise argparse.ArgumentTypeError("write a date and a time with its zone, such as "
+                                     "2026-12-29T08:00Z or 2026-12-29T09:00+01:00")
+
+
+def add_before(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--before", type=_read_moment, metavar="TIME",
+                        help="take the newest backup that had ended by then, such as "
+                             "2026-12-29T08:00Z")
+
+
 @contextlib.contextmanager
-def open_backups(place: str, names: Optional[List[str]], is_restore: bool = False) \
-        -> Iterator[Choice]:
-    """The `place` is a local directory, or one that rclone reaches."""
-    if is_remote(place):
-        with downloading(place, is_restore) as (directory, download):
-            yield choose_among_machines(directory, names, download) if is_restore else \
-                choose_backups(directory, names, fetch=download.fetch_chains)
-    else:
-        yield choose_backups(place, names, is_restore)
+def open_backups(args: argparse.Namespace, is_restore: bool, own: str,
+                 is_meant: Callable[[str], bool]) -> Iterator[Choice]:
+    """The directory is a local one, or one that rclone reaches. `own` is the id of the cluster that
+    the command talks to, if any, and `is_meant` picks one of a destination's clusters."""
+    if not is_remote(args.directory):
+        yield choose_backups(args.directory, args.namespace, is_restore, before=args.before)
+        return
+    with downloading(args.directory) as (download, name):
+        if args.before and name:
+            raise refuse_before(args.directory)
+        if args.before:
+            download.go_back(args.before)
+        shelf = download.choose_shelf(is_restore, own, is_meant)
+        directory = str(download.folder / shelf / name)
+        choice = choose_among_machines(directory, args, download) if is_restore else \
+            choose_backups(directory, args.namespace, False, download.fetch_chains, args.before)
+        if not is_restore and own and (whose := posixpath.dirname(shelf)) not in ("", own):
+            choice.passed_over[f"the cluster {own}"] = (
+                Finding.NOT_CHECKED, "it has no backup there. If you mean the other one, name "
+                + download.remote.below(whose).path)
+        yield choice
 
 
-def choose_among_machines(directory: str, names: Optional[List[str]], download: Download) -> Choice:
+def tell_origin(chains: List[Chain], own: str) -> None:
+    for origin in sorted({files[-1][0].origin for files in chains}):
+        print("The backup does not record its cluster." if not origin else
+              f"The backup is of the cluster {origin}" + (
+                  "." if not own else ", which is this one." if origin == own else
+                  f", and this one is {own}."))
+
+
+def refuse_before(directory: str) -> Misuse:
+    return Misuse(f"--before chooses among the backups in the directory of --keep, and {directory} "
+                  "is not one")
+
+
+def find_shelf(directory: str) -> pathlib.Path:
+    """Accepts the hourly job's home for its directory of backups."""
+    given = pathlib.Path(directory)
+    if is_shelf(given / "chains") and not is_shelf(given) and not (given / MANIFEST).exists():
+        return given / "chains"
+    return given
+
+
+def choose_among_machines(directory: str, args: argparse.Namespace, download: Download) -> Choice:
     """If the newest backup is damaged, another machine may have a later one than this directory's
     last whole one. All namespaces come from one machine."""
     best, damage = Choice([], [], {}), None
     try:
-        best = choose_backups(directory, names, True, download.fetch_chains)
+        best = choose_backups(directory, args.namespace, True, download.fetch_chains, args.before)
         if not best.damaged:
             return best
+    except Unreadable:
+        raise
     except Damaged as found:
         damage = found
     for other, newest in download.find_substitutes(directory):
@@ -58,9 +110,11 @@ def choose_among_machines(directory: str, names: Optional[List[str]], download: 
             break
         print(f"Trying {other} instead.")
         try:
-            choice = choose_backups(other, names, True, download.fetch_chains)
+            choice = choose_backups(other, args.namespace, True, download.fetch_chains, args.before)
             best = max(best, choice._replace(damaged=[directory, *choice.damaged]),
                        key=Choice.oldest)
+        except Unreadable:
+            raise
         except Failure as failure:
             warn(str(failure))
     if damage and not best.chains:
@@ -71,19 +125,25 @@ def choose_among_machines(directory: str, names: Optional[List[str]], download: 
 
 
 def choose_backups(directory: str, names: Optional[List[str]], is_restore: bool = False,
-                   fetch: Fetch = lambda *_: None) -> Choice:
-    given = pathlib.Path(directory)
-    if is_shelf(given / "chains") and not is_shelf(given) and not (given / MANIFEST).exists():
-        given /= "chains"  # The hourly job keeps its backups there.
+                   fetch: Fetch = lambda *_: None, before: Optional[str] = None) -> Choice:
+    given = find_shelf(directory)
     folder = given.parent if given.name == LATEST else given
+    if before and not is_shelf(given):
+        raise refuse_before(directory)
     if not is_shelf(folder):
         return open_one(directory, names, fetch)
     shelf = Shelf(folder)
+    if before:
+        shelf.go_back(before)
+        if not shelf.archives:
+            raise Failure(f"{folder} has no backup that had ended by {before}\n  What to do: see "
+                          "which there are with quorate verify --list.")
     histories = [one for one in shelf.histories if not names or one.namespace in names]
     if missing := set(names or []) - {one.namespace for one in histories}:
         raise refuse_lack(folder, sorted(missing))
     if not histories:
-        raise refuse_lack(folder, [])
+        lack = refuse_lack(folder, [])
+        raise Damaged(str(lack)) if shelf.unreadable else lack
     # A namespace that was removed comes back only if it is asked for.
     wanted = {one.namespace: one for one in histories
               if names or one.cluster == histories[-1].cluster and not one.is_over}
@@ -137,6 +197,11 @@ def refuse_rivals(shelf: Shelf, wanted: Dict[str, History], others: List[History
                 if one.namespace == name) + f"\n  {shelf.advise_forgetting(rivals)}")
 
 
+def refuse_older(name: str, why: str) -> Unreadable:
+    return Unreadable(f"{why}\n  The backup may be whole, so no older one is taken in its place. "
+                      f"If you want one, add --before {format_seconds(time_of(name) - 0.001)}")
+
+
 def open_newest(shelf: Shelf, wanted: Dict[str, History], fetch: Fetch) -> Choice:
     """Takes the newest whole backup of each history."""
     chains: Dict[str, Chain] = {}
@@ -154,11 +219,16 @@ def open_newest(shelf: Shelf, wanted: Dict[str, History], fetch: Fetch) -> Choic
                 chains.update(zip((one["name"] for one in group), archive.chains(group)))
                 archive.hold()
                 oldest = name
+            except Unreadable as failure:
+                raise refuse_older(name, str(failure)) from None
             except Damaged as damage:
                 warn(f"{name} cannot be restored: {str(damage).splitlines()[0]}")
                 damaged.append(name)
     if missing := sorted(wanted.keys() - chains.keys()):
         raise Damaged(str(refuse_lack(shelf.folder, missing)))
+    for name, is_damaged in shelf.unreadable.items():
+        if name > oldest and not is_damaged:
+            raise refuse_older(name, f"{shelf.folder / name} cannot be read")
     for _, files in sorted(chains.items()):
         print(tell_chain(files))
     return Choice([files for _, files in sorted(chains.items())],

@@ -6,15 +6,15 @@ import os
 import pathlib
 import posixpath
 import sys
-import tempfile
-from typing import Dict, Iterable, Iterator, List, Set, TextIO
+from typing import Callable, Dict, Iterable, Iterator, List, Set, TextIO
 
 from cluster.client import Failure
-from cluster.wire import Document
-from copies.archive import MANIFEST, Archive
+from cluster.wire import Document, format_seconds
+from copies.archive import MANIFEST, Archive, Damaged, Unreadable
+from copies.files import scratch_folder
 from copies.rclone import Remote
 from copies.reserve import Reserve
-from copies.shelf import is_backup_name, read_shelf
+from copies.shelf import is_backup_name, read_shelf, time_of
 
 FORGOTTEN = ".forgotten"
 DEPTH = 4  # The levels are the cluster, the machine, the backup and the file.
@@ -30,9 +30,16 @@ class Download:
     def _fetch(self, paths: Iterable[str]) -> None:
         """A file that is not there is reported when it is read."""
         paths = {one for one in paths if one in self.files} - self._fetched
-        Reserve(self.folder, "set TMPDIR to a directory on another disk").check(
-            sum(self.files[one] for one in paths))
-        self.remote.download(self.folder, paths)
+        try:
+            Reserve(self.folder, "set TMPDIR to a directory on another disk").check(
+                sum(self.files[one] for one in paths))
+            self.remote.download(self.folder, {one: self.files[one] for one in paths})
+        except Failure as failure:
+            raise Unreadable(str(failure)) from None
+        for path in paths:  # A backup whose manifest cannot be decrypted must count as damaged.
+            if path.endswith(MANIFEST) and not (self.folder / path).exists():
+                (self.folder / path).parent.mkdir(parents=True, exist_ok=True)
+                (self.folder / path).touch()
         self._fetched |= paths
 
     def fetch_manifests(self, shelf: str = "") -> None:
@@ -50,6 +57,32 @@ class Download:
                   if size and path.endswith(f"/{MANIFEST}")
                   and is_backup_name(name := path.split("/")[-2])}
         return dict(sorted(newest.items(), key=lambda pair: pair[1], reverse=True))
+
+    def require_shelves(self) -> Dict[str, str]:
+        if not (shelves := self.find_shelves()):
+            raise Failure(f"{self.remote.path} has no whole backup\n  What to do: check the path. "
+                          "If the destination is encrypted, a wrong password also hides its files.")
+        return shelves
+
+    def go_back(self, before: str) -> None:
+        """Leaves out the newest backups of each directory that had not ended by that moment."""
+        def is_late(backup: str) -> bool:
+            self._fetch([f"{backup}/{MANIFEST}"])
+            with contextlib.suppress(Damaged):
+                return bool(Archive(self.folder / backup).manifest["ended"] > before)
+            return False
+
+        self.require_shelves()
+        self.files = {path: size for path, size in self.files.items()
+                      if not is_backup_name(name := posixpath.basename(posixpath.dirname(path)))
+                      or format_seconds(time_of(name)) <= before}
+        while late := tuple(f"{backup}/" for shelf, name in self.find_shelves().items()
+                            if is_late(backup := posixpath.join(shelf, name))):
+            self.files = {path: size for path, size in self.files.items()
+                          if not path.startswith(late)}
+        if not self.find_shelves():
+            raise Failure(f"{self.remote.path} has no backup that had ended by {before}\n  What to "
+                          "do: see which there are with quorate verify --list.")
 
     def _read(self, shelf: str) -> List[Archive]:
         self.fetch_manifests(shelf)
@@ -86,22 +119,30 @@ class Download:
                               f"\n    {self.remote.below(shelf).path}, up to {shelves[shelf]}: "
                               + ", ".join(sorted(names)) for shelf, names in held.items()))
 
-    def choose_shelf(self, is_restore: bool) -> str:
-        """Returns the directory with the newest backup. After a disaster the timer may have reached
-        the new cluster before the operator, so directories without any record are passed over."""
-        shelves, clusters = self.find_shelves(), dict[str, str]()
-        if not shelves:
-            raise Failure(f"{self.remote.path} has no whole backup\n  What to do: check the path. "
-                          "If the destination is encrypted, a wrong password also hides its files.")
+    def choose_shelf(self, is_restore: bool, own: str = "",
+                     is_meant: Callable[[str], bool] = lambda _: False) -> str:
+        """Returns the directory with the newest backup. If there are several clusters, exactly one
+        has to be meant. After a disaster the timer may have reached the new cluster, `own`, before
+        the operator, so directories without any record are passed over."""
+        shelves, clusters = self.require_shelves(), dict[str, str]()
+        # A directory whose manifests are all damaged may have had records.
         for shelf in shelves:
-            if posixpath.dirname(shelf) not in clusters and self.has_records(shelf):
+            if posixpath.dirname(shelf) not in clusters and \
+                    (self.has_records(shelf) or not self._read(shelf)):
                 clusters[posixpath.dirname(shelf)] = shelf
-        if is_restore and len(clusters) > 1:
-            raise Failure(f"{self.remote.path} has the backups of several clusters\n  What to do: "
-                          "name the one that you want:" + "".join(
-                              f"\n    {self.remote.below(cluster).path}, up to {shelves[shelf]}"
-                              for cluster, shelf in clusters.items()))
+        for shelf in shelves:
+            if is_meant(posixpath.dirname(shelf)):
+                clusters.setdefault(posixpath.dirname(shelf), shelf)
+        clusters = {one: shelf for one, shelf in clusters.items() if is_meant(one)} or clusters
+        if len(clusters) > 1:
+            raise Failure(
+                f"{self.remote.path} has the backups of several clusters\n  What to do: name the "
+                "one that you want:" + "".join(
+                    f"\n    {self.remote.below(one).path}, up to {shelves[clusters[one]]}"
+                    + " (of this cluster, so after a loss it is not the one)" * (one == own)
+                    for one in sorted(clusters, key=lambda one: one == own)))
         chosen = [*clusters.values(), *shelves][0]
+        self.fetch_manifests(chosen)
         if is_restore:
             self._refuse_part(chosen, shelves)
         for shelf in (one for one in shelves if one != chosen):
@@ -139,20 +180,17 @@ class _Renaming(io.StringIO):
 
 
 @contextlib.contextmanager
-def downloading(path: str, is_restore: bool) -> Iterator[tuple[str, Download]]:
-    """Yields the local directory for a destination, or for one of its clusters, machines or
-    backups."""
+def downloading(path: str) -> Iterator[tuple[Download, str]]:
+    """Takes a destination, or one of its clusters, machines or backups. For a backup, it yields its
+    machine's directory and its name."""
     parent, name = posixpath.split(path.rstrip("/"))
     remote = Remote(parent if is_backup_name(name) else path)
-    # On many systems /tmp is kept in memory.
-    with tempfile.TemporaryDirectory(prefix="quorate-",
-                                     dir=os.environ.get("TMPDIR") or "/var/tmp") as folder:
-        download = Download(remote, pathlib.Path(folder).resolve(), remote.list_files(DEPTH))
+    with scratch_folder() as folder:
+        download = Download(remote, folder, remote.list_files(DEPTH))
         output, errors = _Renaming(sys.stdout, download), _Renaming(sys.stderr, download)
         try:
             with contextlib.redirect_stdout(output), contextlib.redirect_stderr(errors):
-                shelf = download.folder / download.choose_shelf(is_restore)
-                yield str(shelf / name if is_backup_name(name) else shelf), download
+                yield download, name if is_backup_name(name) else ""
         except Failure as failure:
             failure.args = (output.rename(str(failure)),)
             raise

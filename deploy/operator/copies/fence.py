@@ -18,7 +18,8 @@ from typing import Any, Dict, Iterable, Iterator, List, Optional
 from cluster.client import Client, Failure, NotSent, Refused
 from cluster.connections import Connections, read_clock
 from cluster.wire import format_seconds
-from copies.files import is_claimed, lock_folder, make_folder, replace_file
+from copies.files import is_claimed, lock_folder, make_folder, replace_file, state_folder
+from copies.lease import Lease
 from terminal.progress import warn
 
 # A write may take this share of --timeout at first. That doubles whenever it is too short.
@@ -49,9 +50,10 @@ class Fence:
     its block ends without an error, nothing that was given up can take effect any more."""
 
     def __init__(self, connections: Connections, path: Optional[pathlib.Path],
-                 earlier: Iterable[pathlib.Path] = ()) -> None:
-        """`earlier` are the files of runs that have ended, and that wrote to other paths."""
-        self._connections, self._path = connections, path
+                 earlier: Iterable[pathlib.Path] = (), lease: Optional[Lease] = None) -> None:
+        """`earlier` are the files of runs that have ended, and that wrote to other paths. No write
+        can take effect after the `lease`."""
+        self._connections, self._path, self._lease = connections, path, lease
         floors = {one: read_floor(one) for one in [*earlier, path] if one}
         self._saved = floors[path] if path else 0.0
         self._source = max(floors, key=floors.__getitem__, default=None)
@@ -72,6 +74,8 @@ class Fence:
         else:
             self.wait()
         with self._lock:
+            if error and self._lease:
+                self._lease.keep(max([self._floor, *self._running]) + SKEW_SECONDS)
             self._save(max([self._floor, *self._running]))
 
     def now(self) -> float:
@@ -107,6 +111,8 @@ class Fence:
         self.wait()
         with self._lock:
             end = round(self.now() + 1 + self._window, 3)
+            if self._lease:
+                self._lease.extend(end + SKEW_SECONDS)
             if end > self._saved:
                 self._save(end + self._window / 2)
             self._running.append(end)
@@ -152,12 +158,12 @@ class Fence:
 
 
 @contextlib.contextmanager
-def own_fence(connections: Connections, listed: Dict[str, Any], namespace: str) -> Iterator[Fence]:
+def own_fence(connections: Connections, listed: Dict[str, Any], namespace: str,
+              lease: Optional[Lease] = None) -> Iterator[Fence]:
     """Makes the fence of a command that has no directory of its own, and whose end lets clients
     write. `listed` is the cluster's list of namespaces. Each run keeps its file in a directory that
     it has locked, so that runs side by side wait only for those that were killed or gave up."""
-    home = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
-    folder = pathlib.Path(home, "quorate", "fences")
+    folder = state_folder() / "fences"
     name = urllib.parse.quote(f"{listed.get('cluster', '')}-{namespace}", safe="")
     path, earlier = None, [folder / name]  # release 0.3.0 had this one file
     with contextlib.ExitStack() as stack:
@@ -170,7 +176,7 @@ def own_fence(connections: Connections, listed: Dict[str, Any], namespace: str) 
         except OSError:
             warn(f"{folder} cannot be written, so if this command is killed, wait a minute before "
                  "you run it again. XDG_STATE_HOME names another place.")
-        with Fence(connections, path, earlier if path else []) as fence:
+        with Fence(connections, path, earlier if path else [], lease) as fence:
             yield fence
             fence.wait(SKEW_SECONDS)
         for file in earlier[1:]:

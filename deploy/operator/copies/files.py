@@ -5,7 +5,8 @@ import fcntl
 import os
 import pathlib
 import shlex
-from typing import BinaryIO, Callable, List, Optional
+import tempfile
+from typing import BinaryIO, Callable, Iterator, List, Optional
 
 from cluster.client import Failure, Misuse
 from terminal.progress import warn
@@ -16,7 +17,7 @@ UNSUPPORTED = (errno.EINVAL, errno.EPERM, errno.EACCES, errno.EBADF, errno.ENOSY
 LOCK = "lock.part"  # earlier releases take a file with this ending for a worthless remnant
 
 
-def try_if_supported(call: Callable[..., None], *arguments: int) -> None:
+def try_if_supported(call: Callable[..., None], *arguments: object) -> None:
     try:
         call(*arguments)
     except OSError as error:
@@ -29,6 +30,20 @@ def explain(error: OSError, folder: pathlib.Path) -> str:
         f"\n  What to do: run this as the owner. If one run as root has left it, give it back: "
         f"chown -R {os.geteuid()} {shlex.quote(str(folder.resolve()))}"
         if isinstance(error, PermissionError) else "")
+
+
+def state_folder() -> pathlib.Path:
+    """Returns where a command without a directory of its own leaves word for the next run."""
+    home = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    return pathlib.Path(home, "quorate")
+
+
+@contextlib.contextmanager
+def scratch_folder() -> Iterator[pathlib.Path]:
+    """It is for large files, so it avoids /tmp, which many systems keep in memory."""
+    home = os.environ.get("TMPDIR") or ("/var/tmp" if os.access("/var/tmp", os.W_OK) else None)
+    with tempfile.TemporaryDirectory(prefix="quorate-", dir=home) as folder:
+        yield pathlib.Path(folder).resolve()
 
 
 def sync_folder(folder: pathlib.Path) -> None:

@@ -12,6 +12,7 @@ from terminal.formats import size
 
 RESERVE_BYTES = 128 << 20  # This is the default of a node's disk_reserve_bytes.
 COMPACTION_BYTES_MAX = 2 << 30
+LOWER_KEEP = "lower --keep (with --copy-keep, a destination keeps its history)"
 
 
 def _find_nodes() -> Dict[pathlib.Path, int]:
@@ -44,13 +45,15 @@ class Reserve:
     more reserve, so that clients can go on writing."""
 
     def __init__(self, folder: pathlib.Path,
-                 remedy: str = "mount another disk there, free some space, or lower --keep"
+                 remedy: str = f"mount another disk there, free some space, or {LOWER_KEEP}"
                  ) -> None:
         self._folder, self._remedy, self._bytes = folder, remedy, 0
         for data, reserve in _find_nodes().items():
             with contextlib.suppress(OSError):
                 if data.stat().st_dev == folder.stat().st_dev:
                     self._bytes += 2 * reserve + _compaction_bytes(data)
+        if self._bytes:  # In a container, quorate run asks for more.
+            self._bytes = max(self._bytes, int(os.environ.get("QUORATE_BACKUP_LEAVE_BYTES") or 0))
 
     def check(self, needed: int) -> None:
         """Raises Failure unless so many bytes may be written."""

@@ -67,6 +67,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--keep", type=read_keep, metavar="DURATION",
                         help="add the next backup of a chain to DIRECTORY, and delete the chains "
                              "that are not needed to go back this far, such as 14d")
+    parser.add_argument("--copy-keep", type=read_keep, metavar="DURATION",
+                        help="with --copy-to, go back this far at the destination, if that is "
+                             "longer than --keep")
     parser.add_argument("--base-every", type=read_base_every, metavar="DURATION",
                         help="with --keep, how often a new chain begins (default: 7d)")
     parser.add_argument("--forget", action="append", metavar="NAMESPACE",
@@ -89,7 +92,7 @@ def forget(folder: pathlib.Path, names: List[str]) -> None:
 
 
 class Rotation:
-    """Holds the directory's lock for as long as the process runs. The cluster's clock is
+    """Holds the directory's lock until its `claim` is released. The cluster's clock is
     `clock_error` seconds ahead of this machine's, and dates the backup if that is much. The
     proxy that says so may run on this machine, so `nodes_time` has to agree as well."""
 
@@ -98,7 +101,8 @@ class Rotation:
         self.args, self.folder, self.cluster = args, pathlib.Path(args.directory), cluster
         self.clock_error = max(abs(clock_error), time.time() - nodes_time)
         self.job = {"namespaces": sorted(set(args.namespace or [])), "keep": args.keep}
-        claim = Claim(self.folder, "another backup is being written to")
+        self.job.update({"copy_keep": args.copy_keep} if args.copy_keep else {})
+        self.claim = claim = Claim(self.folder, "another backup is being written to")
         if MANIFEST in claim.names:
             claim.release()
             raise Misuse(f"{self.folder} is one backup, and --keep needs a directory for several\n"
@@ -180,7 +184,8 @@ class Rotation:
                         entry.setdefault("continues", []).append(backup)
         manifest.update({"losses": losses} if losses else {})
 
-    def finish(self) -> None:
+    def finish(self) -> Optional[Failure]:
+        """Returns the reason if a restore of the directory would be refused."""
         self.archives[self.name] = Archive(self.folder / self.name)
         self.shelf.find_histories()
         latest = self.folder / LATEST
@@ -205,6 +210,12 @@ class Rotation:
             print(f"Kept as the last copy of {history.describe()}")
         if ended:
             print(self.shelf.advise_forgetting(ended))
+        if rivals := [one for one in ended if one.namespace in self.archives[self.name].entries]:
+            return Failure(
+                f"{', '.join(sorted({one.namespace for one in rivals}))} may lack data that "
+                "earlier backups have, so a restore will ask which is meant.\n"
+                + self.shelf.advise_forgetting(rivals))
+        return None
 
     def delete_old(self) -> None:
         def find_spent() -> List[History]:

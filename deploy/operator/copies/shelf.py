@@ -12,7 +12,7 @@ from typing import Dict, List, Tuple
 
 from cluster.client import Misuse
 from cluster.wire import format_seconds, parse_moment
-from copies.archive import MANIFEST, Archive, Chain, Damaged
+from copies.archive import MANIFEST, Archive, Chain, Damaged, Unreadable
 from copies.files import is_claimed, names_in, sync_folder
 from copies.history import name_histories
 from terminal.progress import quantity, warn
@@ -37,9 +37,10 @@ def is_backup_name(name: str) -> bool:
     return False
 
 
-def read_shelf(folder: pathlib.Path) -> Tuple[Dict[str, Archive], List[str]]:
-    """Returns the finished backups by name, oldest first, and the names of the unreadable ones."""
-    archives, unreadable = {}, []
+def read_shelf(folder: pathlib.Path) -> Tuple[Dict[str, Archive], Dict[str, bool]]:
+    """Returns the finished backups by name, oldest first, and the unreadable ones, each with
+    whether it is proven to be damaged."""
+    archives, unreadable = {}, {}
     for name in filter(is_backup_name, names_in(folder)):
         try:
             archives[name] = Archive(folder / name)
@@ -48,7 +49,7 @@ def read_shelf(folder: pathlib.Path) -> Tuple[Dict[str, Archive], List[str]]:
                 if is_unfinished(folder / name) or is_claimed(folder / name):
                     continue
             warn(f"{failure}\n  If you do not need it: rm -r {shlex.quote(str(folder / name))}")
-            unreadable.append(name)
+            unreadable[name] = not isinstance(failure, Unreadable)
     return archives, unreadable
 
 
@@ -116,6 +117,14 @@ class Shelf:
         if self.archives and min(self.archives) < self._future < max(self.archives):
             warn(f"{folder / max(self.archives)} is dated in the future, so it does not count as "
                  "the newest")
+        self.find_histories()
+
+    def go_back(self, before: str) -> None:
+        """Leaves out the backups that had not ended by that moment."""
+        self.archives = {name: one for name, one in self.archives.items()
+                         if one.manifest["ended"] <= before}
+        self.unreadable = {name: is_damaged for name, is_damaged in self.unreadable.items()
+                           if format_seconds(time_of(name)) < before}
         self.find_histories()
 
     def find_histories(self) -> None:

@@ -56,7 +56,7 @@ def save_tokens(connections: Connections, cluster: str, is_all: bool) -> Documen
 def _tell(heading: str, tokens: List[Document]) -> None:
     if tokens:
         print(heading, *(printable(f"  {one['name']}  {one['sha256'][:ID_DIGITS]}  "
-                                   f"{one['settings']}") for one in tokens), sep="\n")
+                                   f"{one['settings']}") for one in tokens), sep="\n", flush=True)
 
 
 class SavedTokens:
@@ -75,6 +75,10 @@ class SavedTokens:
                           "--tokens. Then add each with quorate token add --token-file.")
         ask_for_tokens(client)
 
+    def are_in_use(self, client: Client) -> bool:
+        known = {one["sha256"] for one in ask_for_tokens(client)["tokens"]}
+        return any(one["sha256"] in known for one in self._tokens)
+
     def tell_missing(self, client: Client) -> None:
         with contextlib.suppress(Failure):  # Without the right grant, there is no telling.
             known = {one["sha256"] for one in client.get(TOKENS)["tokens"]}
@@ -87,8 +91,10 @@ class SavedTokens:
     def restore(self, client: Client) -> None:
         revoked = {one["sha256"]: one["revoked"] for one in ask_for_tokens(client)["tokens"]}
         new = [one for one in self._tokens if one["sha256"] not in revoked]
+        # An interrupted run may have added some, and its list may never have been seen.
         _tell(f"Adding the tokens that were valid as of {self._as_of}. If you have revoked one "
-              "since, revoke it again:", new)
+              "since, revoke it again:",
+              [one for one in self._tokens if not revoked.get(one["sha256"])])
         for one in new:  # Several may have the same name, which one request does not allow.
             ask_for_tokens(client, f'identities = ({{ name = "{one["name"]}"; tokens = '
                                    f'"{one["sha256"]}"; {one["settings"]} }});'.encode())

@@ -6,25 +6,29 @@ A directory draws its own tag, and changes nothing under another one. A backup c
 manifest is there, which is sent last and deleted first.
 """
 import contextlib
+import os
 import pathlib
 import re
 import secrets
 import tempfile
+import time
 from typing import Dict, List, Set
 
 from cluster.client import Failure
 from copies.archive import MANIFEST, Archive, Damaged
 from copies.downloading import FORGOTTEN, Download
-from copies.files import replace_file
+from copies.files import Claim, make_folder, replace_file, try_if_supported
 from copies.rclone import Remote
 from copies.reporting import machine_name
 from copies.retention import Backup, find_replaced
-from copies.rotation import Rotation
+from copies.rotation import DAY, Rotation
 from copies.shelf import Shelf, is_backup_name, time_of
 from terminal.progress import quantity, warn
 
 OWN_NAME = "name-at-destination"
 READ_BACK = "read-back-from"  # In a local backup, this file names where its copy was found whole.
+UPLOADING = "upload-lock"  # It has a lock of its own, so that local backups can go on.
+LOOKED = "looked-at-destination"  # Its time is that of the last look for backups to delete there.
 
 
 def _own_name(folder: pathlib.Path) -> str:
@@ -45,11 +49,18 @@ class Upload:
         self._local = {name: one for name, one in kept.archives.items()
                        if one.manifest.get("cluster") == kept.cluster}
         self._there: Dict[str, int] = {}
-        self._damaged: Set[str] = set()
         self._damaged_there: Set[str] = set()  # These count as missing until they are sent again.
 
     def run(self) -> None:
         """Raises Failure unless the newest backup can be restored from there afterwards."""
+        with contextlib.ExitStack() as stack:
+            lock = self._kept.folder / UPLOADING
+            if make_folder(lock) and os.geteuid() == 0:  # Root must not lock the job's user out.
+                try_if_supported(os.chown, lock, self._kept.folder.stat().st_uid, -1)
+            stack.callback(Claim(lock, "an earlier upload is still running, and holds").release)
+            self._copy()
+
+    def _copy(self) -> None:
         self._list()
         try:
             self._delete_old()  # This may make the room that the upload needs.
@@ -57,11 +68,10 @@ class Upload:
             warn(str(failure))
         if self._damaged_there:
             self._list()
-        try:
-            self._send([path for one in self._local.values() for path in self._find_sound(one)])
-        finally:  # If the destination has filled up, the backups that have arrived still count.
-            self._list()
-            self._send(self._find_manifests())
+        for archive in self._sort_by_urgency():
+            with contextlib.suppress(FileNotFoundError):  # A later run has deleted it here.
+                self._send(self._find_sound(archive))
+                self._send(self._find_manifest(archive))
         self._list()
         newest = self._local[self._kept.name]
         for files in newest.find_chains(newest.namespaces):
@@ -74,6 +84,16 @@ class Upload:
     def _list(self) -> None:
         self._there = {path: size for path, size in self._remote.list_files(2).items()
                        if path not in self._damaged_there}
+
+    def _sort_by_urgency(self) -> List[Archive]:
+        """The chain with the newest backup comes first. Within a chain the oldest does, so that a
+        manifest is sent only once all that its backup needs has arrived."""
+        bases: Dict[str, str] = {}
+        for name, archive in sorted(self._local.items()):
+            bases[name] = bases.get(_earlier_name(archive), name)
+        ends = {base: name for name, base in bases.items()}
+        return [self._local[name]
+                for name in sorted(bases, key=lambda name: ends[bases[name]], reverse=True)]
 
     def _send(self, paths: List[str]) -> None:
         self._remote.upload(self._kept.folder, paths)
@@ -102,30 +122,32 @@ class Upload:
                     paths += lacking
                 except Damaged as damage:
                     warn(f"{str(damage).splitlines()[0]}. So it is not copied.")
-                    self._damaged.update(lacking)
         return paths
 
-    def _find_manifests(self) -> List[str]:
-        """Returns the manifests and marks of the backups whose whole chains have arrived. A damaged
-        file does not hold them back, because other namespaces' chains lead through its backup."""
-        paths, waiting = list[str](), set[str]()
-        for name, archive in sorted(self._local.items()):
-            if _earlier_name(archive) in waiting or any(
-                    set(self._find_lacking(archive, one)) - self._damaged
-                    for one in archive.entries):
-                waiting.add(name)
-                continue
-            marks = {f"{name}/{mark.name}" for mark in archive.folder.glob(f"*{FORGOTTEN}")}
-            paths += marks - self._there.keys()
-            if not self._has_manifest(archive):
-                paths.append(f"{name}/{MANIFEST}")
-        return paths
+    def _find_manifest(self, archive: Archive) -> List[str]:
+        """Returns its manifest and marks, unless they are there. A damaged file does not hold them
+        back, because other namespaces' chains lead through its backup."""
+        name = archive.folder.name
+        marks = {f"{name}/{mark.name}" for mark in archive.folder.glob(f"*{FORGOTTEN}")}
+        return [*marks - self._there.keys(),
+                *([] if self._has_manifest(archive) else [f"{name}/{MANIFEST}"])]
+
+    def _is_time_to_look(self) -> bool:
+        """Looking takes a download of every manifest, which a long history makes costly."""
+        keep, note = self._kept.args.copy_keep or 0, self._kept.folder / LOOKED
+        if keep <= self._kept.args.keep:
+            return True
+        with contextlib.suppress(OSError):
+            if 0 <= time.time() - note.stat().st_mtime < min(DAY, keep / 100):
+                return False
+        replace_file(note, "", owner=note.parent.stat().st_uid)
+        return True
 
     def _delete_old(self) -> None:
         """A backup that is gone here may have been lost, so it also needs stand-ins there."""
         gone = {name for path in self._there if is_backup_name(name := path.partition("/")[0])
                 and not (self._kept.folder / name).exists()}
-        if not gone:
+        if not gone or not self._is_time_to_look():
             return
         with tempfile.TemporaryDirectory() as folder:
             Download(self._remote, pathlib.Path(folder), self._there).fetch_manifests()
@@ -153,7 +175,8 @@ class Upload:
                 return True
         wanted = {f"{name}/{entry['file']}": entry["sha256"] for entry in archive.namespaces
                   if "changes" not in entry}
-        found = self._remote.hash_files(wanted)
+        found = self._remote.hash_files({path: self._there[path] for path in wanted
+                                         if path in self._there})
         if damaged := [path for path in wanted if found.get(path) != wanted[path]]:
             warn(f"{self._remote.path}/{damaged[0]} is damaged. So the backups before it are kept.")
             self._damaged_there.update(damaged)
@@ -166,8 +189,9 @@ class Upload:
         spent, backups = [one for one in shelf.find_ended() if not one.matters()], []
         for name, archive in shelf.archives.items():
             histories = [one for one in shelf.histories if name in one.backups and one not in spent]
-            keep = self._kept.args.keep if self._kept.is_own(archive) else \
-                archive.manifest.get("job", {}).get("keep", self._kept.args.keep)
+            job = self._kept.job if self._kept.is_own(archive) else \
+                archive.manifest.get("job", self._kept.job)
+            keep = max(job["keep"], job.get("copy_keep", 0))
             may_go = name in gone and time_of(name) <= self._kept.now - keep
             backups.append(Backup(
                 name, time_of(name), keep,

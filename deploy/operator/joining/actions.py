@@ -7,13 +7,14 @@ import shlex
 import signal
 import sys
 import time
+from http.client import HTTPException
 
 from cluster.client import Failure, Misuse
 from copies.files import replace_file
-from joining import backups, certificates, cluster_file, own_settings, peers, steps
+from joining import backups, certificates, cluster_file, hourly, own_settings, peers, steps
 from joining.admission import admit, is_founder
 from joining.cluster_file import ROTATION_STEPS, ClusterFile, Keys
-from joining.editing import apply_options
+from joining.editing import apply_options, keep_remotes
 from joining.machine import Machine, read_text
 from joining.places import ETC, JOINED
 from joining.runners import Children, Runner, Services, systemctl
@@ -62,10 +63,13 @@ def new(args: argparse.Namespace) -> int:
                      f"{len(args.addresses)}")
     if os.path.lexists(args.file):
         raise Failure(f"{args.file} exists, and may be the key to a cluster: choose another name")
+    lost = cluster_file.read(args.lost) if args.lost else None
     file = apply_options(
-        cluster_file.read(args.lost).successor(args.addresses) if args.lost else ClusterFile(
+        lost.successor(args.addresses) if lost else ClusterFile(
             secrets.token_hex(8), 0, True, args.addresses, [], secrets.token_hex(32),
             [Keys.make()]), args)
+    if lost:
+        file = keep_remotes(file, lost)
     authority = _save(pathlib.Path(args.file), _adopted(file, args.adopt) if args.adopt else file)
     print(f"Wrote {args.file}. Keep it secret: it allows everything in the cluster.\n"
           f"Wrote {authority}, which clients have to trust.")
@@ -73,8 +77,9 @@ def new(args: argparse.Namespace) -> int:
         print("With fewer than three machines, the cluster stops when one of them fails.")
     print("Next:", *(f"  ssh root@{host} quorate join <{shlex.quote(args.file)}"
                      for host in args.addresses), sep="\n")
-    if args.lost:
-        source = shlex.quote(shlex.quote(file.backup_to)) if file.remotes else "DIRECTORY"
+    if lost:
+        # A rehearsal sends its own backups elsewhere.
+        source = shlex.quote(shlex.quote(lost.backup_to)) if lost.has_destination() else "DIRECTORY"
         print(f"  ssh root@{args.addresses[0]} quorate restore {source} --settings --tokens")
     return 0
 
@@ -155,17 +160,31 @@ def join(args: argparse.Namespace) -> int:
     return 0
 
 
+def _back_up_now(machine: Machine) -> int:
+    if not (file := machine.load()) or not machine.map():
+        raise Failure("--back-up is for a container in which quorate run has joined a cluster")
+    return hourly.begin_backup(machine, file).wait()
+
+
 def run(args: argparse.Namespace) -> int:
+    if args.back_up:
+        return _back_up_now(Children().machine)
+    hourly.read_options()  # A mistake in them should show at once.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     file, children = cluster_file.read(args.file), Children()
     cluster = admit(children.machine, file, args)
     children.check_installed()
     children.machine.lock()
+    jobs = hourly.Hourly(children.machine, file)
     try:
         _complete(children, file, args, cluster)
         while True:
             for _ in range(RENEW_SECONDS):
                 children.check_alive()
+                try:
+                    jobs.tick()
+                except (Failure, OSError, HTTPException) as failure:
+                    print(f"quorate: cannot begin a backup: {failure}", file=sys.stderr, flush=True)
                 time.sleep(1)
             try:
                 steps.renew(children, file)
@@ -173,6 +192,7 @@ def run(args: argparse.Namespace) -> int:
                 print(f"quorate: cannot renew certificates: {failure}", file=sys.stderr, flush=True)
     finally:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        jobs.stop()
         children.stop()
 
 

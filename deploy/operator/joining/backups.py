@@ -42,18 +42,27 @@ def _write_job(machine: Machine, file: ClusterFile, takes_duty: bool = False) ->
         replace_file(path, text)
 
 
+def is_on_duty(machine: Machine, file: ClusterFile) -> bool:
+    nodes = peers.client_for(file, machine.url()).get(peers.MAP)["nodes"]
+    staying = [one["replica"] for one in nodes if not one.get("leaving")]
+    return machine.identity("replica") in staying[:MACHINES]
+
+
+def _announce(machine: Machine, file: ClusterFile) -> None:
+    """The cluster should also notice if not even the first backup is made."""
+    send_report(peers.client_for(file, machine.url()),
+                **({"has_destination": True} if file.has_destination() else {}))
+
+
 def _take_duty(machine: Machine, file: ClusterFile, is_new: bool) -> bool:
     """Returns whether it has turned the timer on."""
     if machine.notes.is_adopted or machine.notes.proxy_only or STAMP.exists() and not is_new:
         return False
-    client = peers.client_for(file, machine.url())
-    staying = [one["replica"] for one in client.get(peers.MAP)["nodes"] if not one.get("leaving")]
-    if machine.identity("replica") not in staying[:MACHINES]:
+    if not is_on_duty(machine, file):
         return False
     _write_job(machine, file, takes_duty=True)
     systemctl("enable", "--now", TIMER)
-    # The cluster should also notice if not even the first backup is made.
-    send_report(client, **({"has_destination": True} if file.remotes else {}))
+    _announce(machine, file)
     return True
 
 
@@ -62,17 +71,16 @@ def set_up(runner: Runner, file: ClusterFile, is_new: bool) -> None:
     machine, config = runner.machine, runner.machine.folder / CONFIG
     if is_changed := read_text(config) != file.remotes:
         replace_file(config, file.remotes, 0o640)
-    if not isinstance(runner, Services):
-        if file.remotes:
-            warn("the cluster file names a destination, but a container makes no backups: run "
-                 "quorate backup --copy-to elsewhere")
-        return
-    if config.exists():
-        os.chown(config, -1, pwd.getpwnam("quorate").pw_gid)
-    _write_job(machine, file)
+    if is_service := isinstance(runner, Services):
+        if config.exists():
+            os.chown(config, -1, pwd.getpwnam("quorate").pw_gid)
+        _write_job(machine, file)
     try:
-        _take_duty(machine, file, is_new)
-        if file.remotes and is_changed:
+        if is_service:
+            _take_duty(machine, file, is_new)
+        elif os.environ.get("QUORATE_BACKUP_OPTIONS") != "none" and is_on_duty(machine, file):
+            _announce(machine, file)
+        if file.has_destination() and is_changed:
             Remote(file.backup_to).list_files(1)
     except (Failure, OSError, HTTPException) as failure:
         warn(f"backups may not work: {failure}")

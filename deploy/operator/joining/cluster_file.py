@@ -47,6 +47,9 @@ class ClusterFile(NamedTuple):
     backup_to: str = ""  # This is "none" once the destination has been taken out.
     remotes: str = ""  # This is rclone's configuration for the destination.
 
+    def has_destination(self) -> bool:
+        return self.backup_to not in ("", "none")
+
     def stamp(self) -> str:
         """Certificates carry this, so that a handshake shows which file a process has loaded."""
         return f"{self.revision}-{hashlib.sha256(self.text().encode()).hexdigest()[:16]}"

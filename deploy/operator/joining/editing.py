@@ -36,3 +36,10 @@ def apply_options(file: ClusterFile, args: argparse.Namespace) -> ClusterFile:
         return file
     return file._replace(backup_to=args.backup_to,
                          remotes="" if args.backup_to == "none" else _copy_remotes(args.backup_to))
+
+
+def keep_remotes(file: ClusterFile, lost: ClusterFile) -> ClusterFile:
+    """A new cluster has to read the lost one's backups, even if it sends its own elsewhere."""
+    return file._replace(remotes=file.remotes + "".join(
+        section for section in re.split(r"(?m)^(?=\[)", lost.remotes)
+        if section.partition("\n")[0] not in file.remotes.splitlines()))

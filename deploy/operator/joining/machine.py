@@ -237,14 +237,14 @@ class Machine:
                             for name, value in self._settings_of(role, file, cluster).items()}
                      for role in self.roles()}
         # An adopted machine's backups go on as they were set up.
-        backup = {} if self.notes.is_adopted else {"backup": self._connection("backup")}
+        backup = {} if self.notes.is_adopted else {"backup": self.connection("backup")}
         for service, values in {**variables, **backup}.items():
             self._write(self.folder / f"{service}.env",
                         "".join(f'{name}="{value}"\n' for name, value in values.items()))
-        self._write(self.folder / "command.json", json.dumps(self._connection("machine")))
+        self._write(self.folder / "command.json", json.dumps(self.connection("machine")))
         self.save_map(cluster)  # This comes last, because it lets the services start at boot.
         return variables
 
-    def _connection(self, identity: str) -> Dict[str, str]:
+    def connection(self, identity: str) -> Dict[str, str]:
         return {"QUORATE_URL": self.url(), "QUORATE_HEADER": f"@{self.folder}/{identity}.header",
                 "QUORATE_CACERT": f"{self.folder}/https-authority.pem"}

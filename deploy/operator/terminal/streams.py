@@ -12,7 +12,7 @@ import select
 import signal
 import sys
 import threading
-from typing import Any, Dict, Optional
+from typing import Any, Dict, Iterator, Optional
 
 NAMES = ("standard input", "standard output", "standard error")
 BUFFER_BYTES = 1 << 16
@@ -103,6 +103,25 @@ def hang_up_with_reader() -> None:
         os.kill(os.getpid(), signal.SIGHUP)
 
     threading.Thread(target=watch, daemon=True).start()
+
+
+@contextlib.contextmanager
+def interruptible() -> Iterator[None]:
+    """Within the block, SIGTERM and the end of an ssh connection act like Ctrl-C, so that the
+    command ends its children and removes its temporary files. Under nohup it goes on."""
+    def interrupt(*_: object) -> None:
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)  # A terminal that closes causes two.
+        raise KeyboardInterrupt
+
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, interrupt)
+        hang_up_with_reader()
+    before = signal.signal(signal.SIGTERM, interrupt)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)
+        signal.signal(signal.SIGTERM, before)
 
 
 def is_input_closed() -> bool:

@@ -13,7 +13,7 @@ from copies.rclone import Remote, read_destination
 from joining import cluster_file
 from joining.certificates import Authority
 from joining.cluster_file import ClusterFile, Keys
-from joining.editing import apply_options
+from joining.editing import apply_options, keep_remotes
 
 FILE = ClusterFile("f", 3, False, ["a"], [], "00",
                    [Keys(Authority("a", "b"), Authority("c", "d"), "e")])
@@ -28,6 +28,12 @@ def with_destination(destination: str, file: ClusterFile = FILE) -> ClusterFile:
 class Files(unittest.TestCase):
     def test_a_file_without_later_members_has_the_stamp_that_0_5_0_gave_it(self) -> None:
         self.assertEqual(FILE.stamp(), "3-ed8c986525bd737f")
+
+    def test_a_rehearsal_can_read_the_backups_of_its_original(self) -> None:
+        lost = with_destination("sealed:")
+        for own in "none", "store:rehearsal":
+            self.assertCountEqual(keep_remotes(with_destination(own), lost).remotes.splitlines(),
+                                  lost.remotes.splitlines())
 
     def test_it_takes_only_the_remotes_that_the_destination_needs(self) -> None:
         file = with_destination("sealed:")

@@ -5,12 +5,14 @@ import os
 import pathlib
 import sys
 import tempfile
+import time
 import unittest
 from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
 from cluster.client import Failure
-from joining import admission, own_settings, peers, places, steps
+from copies.shelf import name_of
+from joining import admission, backups, hourly, own_settings, peers, places, steps
 from joining.cluster_file import ClusterFile, Keys
 from joining.machine import Machine
 from joining.peers import Peer
@@ -31,6 +33,41 @@ class Founding(unittest.TestCase):
     def test_machines_may_have_the_same_name(self) -> None:
         self.assertEqual([node["name"] for node in steps.first_map([A, B])["nodes"]],
                          ["debian", "debian-bbbb"])
+
+
+class InAContainer(unittest.TestCase):
+    def play(self, seconds: int, statuses: list[int], age: int | None = None,
+             is_on_duty: bool = True) -> list[tuple[int, str]]:
+        """Returns when each job begins. The first ones end with these statuses."""
+        def begin(words: list[str], _: object) -> mock.Mock:
+            begun.append((now, words[0]))
+            return mock.Mock(returncode=statuses.pop(0) if statuses else 0)
+
+        home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        if age is not None:
+            (folder := home / "backups/chains" / name_of(time.time() - age)).mkdir(parents=True)
+            (folder / "manifest.json").touch()
+        begun, now = list[tuple[int, str]](), 0
+        with mock.patch.dict(os.environ, QUORATE_DATA=str(home)), \
+                mock.patch.object(hourly, "_begin", begin), \
+                mock.patch.object(backups, "is_on_duty", return_value=is_on_duty):
+            jobs = hourly.Hourly(Machine(home, os.geteuid(), {}), FILE, lambda: now)
+            for now in range(0, seconds, 100):
+                jobs.tick()
+        return begun
+
+    def test_backups_are_hourly_and_only_a_failed_one_is_repeated_sooner(self) -> None:
+        self.assertEqual([at for at, _ in self.play(8000, [1, 3])], [300, 700, 4300, 7900])
+
+    def test_a_restart_keeps_the_hour_and_the_check_is_daily(self) -> None:
+        begun = self.play(90000, [], age=950)
+        self.assertEqual(begun[0], (2700, "backup"))
+        self.assertEqual([at for at, job in begun if job == "verify"], [86400])
+
+    def test_a_container_may_make_none(self) -> None:
+        self.assertEqual(self.play(8000, [], is_on_duty=False), [])
+        with mock.patch.dict(os.environ, QUORATE_BACKUP_OPTIONS="none"):
+            self.assertEqual(self.play(8000, []), [])
 
 
 class OnAMachine(unittest.TestCase):
