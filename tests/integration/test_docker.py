@@ -1,89 +1,26 @@
 #!/usr/bin/env python3
 # labels: integration night clock
-"""containers.md is typed under Debian 13's Docker and Compose. The daemon is the test's own, and
-has no network. The image gets this build's packages; test_images.py builds it from the sources."""
-import os
-import pathlib
+"""containers.md and recovery.md are typed under Debian 13's Docker and Compose."""
 import re
-import shutil
-import subprocess
-import tempfile
 import unittest
 
-import machines
-import other_systems
-from buildah import Buildah
-from cluster import BIN, PATIENCE, ROOT, die_with_parent, wait_until
+from cluster import wait_until
+from engines import EngineTest
 from test_manual import block
-from test_three_machines import make_packages
 
-PACKAGES = "docker.io,docker-cli,docker-compose,curl,openssl,python3,prometheus"
-CLEAN = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin:/source/deploy", "HOME": "/root"}
-# docker exec would leave a mere chroot, so the system becomes the real root.
-BOOT = """mount --bind "$0" "$0"; cd "$0"
-ip link set lo up
-mount -t proc proc proc; mount -t sysfs -o ro sysfs sys; mount -t cgroup2 cgroup sys/fs/cgroup
-mkdir -p var/lib/docker; mount -t tmpfs tmpfs var/lib/docker
-pivot_root . mnt; umount -l /mnt
-exec tini-static -- dockerd >/var/log/docker.log 2>&1
-"""
 CURL = "curl -sS --fail-with-body --retry 30 --retry-delay 2 --retry-all-errors -o answer"
 KEY = "v1/kv/default/colour"
+URL = "https://localhost:7444"
 
 
-class Docker(unittest.TestCase):
-    system: pathlib.Path
-    pid: str
+class Docker(EngineTest):
+    packages = "docker.io,docker-cli,docker-compose,prometheus"
+    engine = "mkdir -p /var/lib/docker; mount -t tmpfs tmpfs /var/lib/docker; exec dockerd"
 
     @classmethod
     def setUpClass(cls) -> None:
-        if machines.why_impossible():
-            raise unittest.SkipTest(machines.why_impossible())
-        folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.system = folder / "system"
-        cls.make_system(folder)
-        cls.start_daemon()
+        super().setUpClass()
         cls.type("until docker info; do sleep 1; done; docker load -i /image.tar")
-
-    @classmethod
-    def make_system(cls, folder: pathlib.Path) -> None:
-        buildah = Buildah(folder)
-        other_systems.make_system(cls.system, "trixie", "--variant=minbase",
-                                  f"--include={PACKAGES}")
-        (cls.system / "etc/hosts").write_text("127.0.0.1 localhost\n")
-        for part in "deploy", "api/clients":
-            shutil.copytree(ROOT / part, cls.system / "source" / part)
-        make_packages(ROOT, BIN, folder / "built/packages")
-        buildah.make_base()
-        buildah.build("quorate", f"--build-context=build={folder}/built")
-        buildah.call("push", "quorate", f"docker-archive:{cls.system}/image.tar:quorate:latest")
-
-    @classmethod
-    def start_daemon(cls) -> None:
-        tree = re.findall(r"(\S+) cgroup2 \S+ 0 0", pathlib.Path("/proc/mounts").read_text())[0]
-        group = pathlib.Path(tree, f"quorate-{os.getpid()}")
-        group.mkdir()
-        cls.addClassCleanup(wait_until, lambda: machines.remove_groups(group), 30, "all has ended")
-
-        def enter_group() -> None:
-            die_with_parent()
-            (group / "cgroup.procs").write_text("0")
-        daemon = cls.enterClassContext(subprocess.Popen(
-            ["unshare", "--mount", "--pid", "--net", "--ipc", "--uts", "--cgroup", "--kill-child",
-             "sh", "-ec", BOOT, cls.system], env=CLEAN, preexec_fn=enter_group))
-        cls.addClassCleanup(daemon.kill)
-        wait_until((cls.system / "var/log/docker.log").exists, 30, "it has its own root")
-        cls.pid = pathlib.Path(f"/proc/{daemon.pid}/task/{daemon.pid}/children").read_text().strip()
-
-    @classmethod
-    def type(cls, script: str) -> str:
-        run = subprocess.run(
-            ["nsenter", "-t", cls.pid, "-a", "bash", "-eo", "pipefail", "-c", f"cd\n{script}"],
-            env=CLEAN, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-            timeout=300 * PATIENCE, check=False)
-        log = (cls.system / "var/log/docker.log").read_text()[-2000:]
-        assert run.returncode == 0, "\n".join([script, run.stdout, run.stderr, log])
-        return run.stdout
 
     def test_on_a_laptop(self) -> None:
         for is_new in True, False:
@@ -123,6 +60,30 @@ class Docker(unittest.TestCase):
                 kill -0 $!; sleep 2
             done
             kill $!""")
+
+    def test_compose_comes_back_from_its_own_backups(self) -> None:
+        self.serve_destination("172.17.0.1:9000")  # Every container reaches the daemon's bridge.
+        for folder in "lost", "new":
+            self.type(f"mkdir {folder}; cp /source/deploy/container/compose.yaml {folder}")
+            self.addCleanup(self.type, f"cd {folder}; docker compose kill")
+        self.type("cd lost\n" + block("containers", "compose up").replace(
+            "node-3\n", "node-3 --backup-to offsite:backups\n") + """
+            docker compose exec node-1 quorate namespace add bank --kind cas
+            docker compose exec node-1 quorate token add teller --write bank >../shop.token
+            cp private/cluster-authority.pem ../trusted.pem""")
+        self.use_bank(URL, 20)
+        self.await_hourly_backups()
+        saved = self.use_bank(URL, 20)
+        self.assertIn("whole", self.type("cd lost\n" + block("containers", "--back-up")))
+        self.assertIn("destination", self.type(
+            "cd lost; docker compose exec node-2 quorate status --wait 100"))
+        self.assertNotEqual(self.use_bank(URL, 1), saved)
+        self.type("cd lost; cp private/cluster.secret ../new\n"
+                  "docker compose kill; docker compose down --volumes")
+
+        self.assertIn("teller", self.type("cd new\n" + block("recovery", "compose up")))
+        self.assertEqual(self.use_bank(URL, 0), saved)
+        self.type("cd new\n" + block("containers", "--back-up"))
 
 
 if __name__ == "__main__":

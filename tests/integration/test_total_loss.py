@@ -181,7 +181,7 @@ class TotalLoss(Site):
             self.machines[number].switch_off()
 
         self.install(NEW)
-        *founding, restore = block("recovery", "--from").splitlines()
+        *founding, restore = block("recovery", "ssh root").splitlines()
         self.assertEqual(len(founding), 4)
         self.assertIn(restore, "".join(map(self.operate, founding)))
         self.type(NEW[2], "systemctl start quorate-backup")  # The timer may come first.

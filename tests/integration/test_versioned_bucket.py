@@ -16,14 +16,14 @@ from unittest import mock
 import destinations
 from cluster import ROOT, Cluster, die_with_parent, wait_until
 from command import run_command
-from own_network import INSIDE, run_inside
+from own_network import inside, outside, run_inside
 from test_manual import block
 
 KEYS = {"admin": ["Admin"],
         "offsite": [f"{action}:backups" for action in ("Read", "Write", "List")]}
 
 
-@unittest.skipIf(INSIDE, "this is that network")
+@outside
 class Outside(unittest.TestCase):
     def test_in_a_network_of_its_own(self) -> None:
         destinations.fetch(destinations.SEAWEED_RELEASE)
@@ -34,7 +34,7 @@ def rclone(*words: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(["rclone", *words], capture_output=True, text=True, check=False)
 
 
-@unittest.skipUnless(INSIDE, "only in a network of its own")
+@inside
 class Versioned(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
