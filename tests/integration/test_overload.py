@@ -7,6 +7,7 @@ import re
 import select
 import socket
 import struct
+import time
 import unittest
 
 import beat
@@ -117,15 +118,33 @@ class Overload(unittest.TestCase):
         self.assertEqual(self.client.get("late", "level=all").status, 404)
         self.assertRegex(self.cluster.proxies[0].log(), r"http.slow.*late.* queued_us=[2-9]\d{5} ")
 
-    def test_a_refusal_is_held_back_and_takes_no_memory_for_bodies(self):
+    def overfill_queue(self):
         """The queue takes half of bodies_max, and all these bodies together take more than all.
-        They are not large, so they are read."""
+        They are not large, so they are read. Over half of them are refused."""
+        feed, _ = self.flood(1, value="x" * 120000)
+        for count in range(2, 321):
+            feed.append(self.send("PUT", f"/v1/kv/feed/{count}?timeout=50s", "x" * 120000))
+            if count % 20 == 0:
+                self.wait_for_waiting(count)
+        return feed
+
+    def test_a_crowd_of_refusals_does_not_keep_another_request_waiting(self):
+        proxy = self.cluster.proxies[0]
         with beat.standing():
-            feed, _ = self.flood(1, value="x" * 120000)
-            for count in range(2, 321):
-                feed.append(self.send("PUT", f"/v1/kv/feed/{count}?timeout=50s", "x" * 120000))
-                if count % 20 == 0:
-                    self.wait_for_waiting(count)
+            feed = self.overfill_queue()
+            proxy.pause()
+            self.addCleanup(proxy.resume)
+        time.sleep(1.1)  # All refusals are due after a second.
+        other = self.send("GET", "/metrics")
+        proxy.resume()
+        refused = re.search(r"^quo_http_queue_refused_total (\d+)", self.answer(other), re.M)
+        self.assertLess(int(refused[1]), 100)
+        self.assertRegex(self.answer(feed[-1]), "^HTTP/1.1 503")
+        self.resume_nodes()
+
+    def test_a_refusal_is_held_back_and_takes_no_memory_for_bodies(self):
+        with beat.standing():
+            feed = self.overfill_queue()
             self.assertEqual(select.select(feed, [], [], 0)[0], [])
         wait_until(lambda: select.select(feed[-1:], [], [], 0)[0], 30, "the last one is answered")
         self.resume_nodes()

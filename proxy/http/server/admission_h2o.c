@@ -241,11 +241,8 @@ bool quo_admission_admit_or_queue(struct quo_http_exchange *exchange,
     item->continues = batch != NULL && batch->admission.keeps_turn;
     item->cost = cost + *average_answer_size(queue, item);
     quo_windows_mark_flow_active(queue->windows, item, now_us);
-    /* Its body is complete, so the next one may be read unless this one has to wait. */
-    if (item->is_large) {
-        queue->uploads[item->flow].next_us = 0;
-        queue->windows->has_news |= queue->uploads[item->flow].first != NULL;
-    }
+    if (item->is_large)
+        quo_uploads_end_turn(http, item, now_us);
     if (!admission->has_turn && !try_bypass_queue(exchange, now_us)) {
         enqueue_request(exchange, *timeout_ms);
         return false;

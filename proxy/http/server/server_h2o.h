@@ -191,6 +191,8 @@ enum quo_upload_state quo_upload_judge(struct quo_upload *upload, struct quo_con
                                        struct quo_problem *problem);
 /* Call this when the request is gone. The upload can then be used for the next one. */
 void quo_upload_end(struct quo_upload *upload);
+/* Call this when a large request is complete. The next body may be read, unless this one waits. */
+void quo_uploads_end_turn(struct quo_http *http, const struct quo_fair_item *item, uint64_t now_us);
 /* Gives turns to waiting uploads, and refuses those that have waited too long. */
 void quo_uploads_serve(struct quo_http *http, uint64_t now_us);
 

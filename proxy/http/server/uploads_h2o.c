@@ -34,6 +34,18 @@ static void take_turn(struct quo_upload_lane *lane, uint64_t size, uint64_t now_
         lane->next_us = QUO_MAX(lane->next_us + TURN_US, now_us) - TURN_US + size / BYTES_PER_US;
 }
 
+void quo_uploads_end_turn(struct quo_http *http, const struct quo_fair_item *item, uint64_t now_us)
+{
+    struct quo_upload_lane *lane = &http->server->queue.uploads[item->flow];
+
+    if (now_us < lane->crowded_until_us)
+        lane->next_us = 0;
+    else
+        lane->next_us -= QUO_MIN(lane->next_us, item->cost / BYTES_PER_US);
+    if (lane->first != NULL)
+        http->server->queue.windows->has_news = true;
+}
+
 void quo_upload_end(struct quo_upload *upload)
 {
     if (upload->state == QUO_UPLOAD_WAITS) {
