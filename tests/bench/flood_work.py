@@ -4,10 +4,12 @@ import shutil
 import typing
 
 from flood_site import Site
-from large import SHORT_GRACE, restart_nodes
+from large import restart_nodes
 from large_site import wait_for
+from systems import quorate_cluster
 
 KEYS, LARGE_VALUES = 100000, 300
+FAKETIME = quorate_cluster.FAKETIME
 Work: typing.TypeAlias = typing.Callable[[], object]
 
 
@@ -28,11 +30,9 @@ def repair(site: Site) -> Work:
     node = site.nodes[-1]
     node.terminate()
     write_data(site)
-
-    def work() -> None:
-        node.start()
-        wait_for(site.owes_nothing, "all replicas are equal")
-    return work
+    node.start(wait=False)
+    return lambda: wait_for(lambda: node.is_ready() and site.owes_nothing(),
+                            "all replicas are equal")
 
 
 def move(site: Site) -> Work:
@@ -46,12 +46,20 @@ def move(site: Site) -> Work:
 
 
 def collection(site: Site) -> Work:
-    """Keys have expired, and the nodes begin to collect them soon after they have restarted."""
+    """Keys expire, and the cluster restarts two days later. A shorter delete_grace_ms would make
+    the nodes refuse the transfers' Idempotency-Keys."""
+    site.load("put", range(2 * KEYS), "all", ttl="1s", prefix="session/")
+    for process in reversed(site.processes()):
+        process.terminate()
+        own = process.environment
+        if "FAKETIME" not in own:
+            preloaded = [one["LD_PRELOAD"] for one in (own, FAKETIME) if "LD_PRELOAD" in one]
+            own.update(FAKETIME, LD_PRELOAD=":".join(preloaded), FAKETIME="+0d")
+        own["FAKETIME"] = f"+{int(own['FAKETIME'][:-1]) + 2}d"
     for node in site.nodes:
-        node.config.write_text(node.config.read_text().replace(SHORT_GRACE, ""))
+        node.environment["QUORATE_NODE_COLLECT_EVERY_MS"] = "2000"
+    site.proxies[0].start(wait=False)
     restart_nodes(site)
-    site.load("put", range(2 * KEYS), ttl="1s", prefix="session/")
-    restart_nodes(site, SHORT_GRACE)
     return lambda: wait_for(
         lambda: site.metric("quorate_node_collected_total") >= 2 * KEYS * len(site.nodes),
         "the expired keys are collected")
