@@ -163,6 +163,9 @@ static struct request *choose(struct connection *connection)
         return &from->all[chance() % from->count];
     }
     size_t count = own(connection, from);
+    if (count == 0) {
+        errx(2, "a connection has no requests of its own");
+    }
     size_t turn = connection->turns++;
     if (load.preparing || options.sequential) {
         load.wrapped += turn == count;
@@ -348,7 +351,7 @@ static void run(void)
             if (events[i].events & ~(unsigned)EPOLLOUT) {
                 take(connection);
             }
-            if (connection->blocked) {
+            if (connection->request && connection->blocked) {
                 send_rest(connection);
             }
         }
