@@ -73,4 +73,5 @@ class Client:
 
 
 def connect(urls: Any, **options: Any) -> Client:
+    _loop(os.getpid())  # threads that made the first call together would each get a loop
     return Client(quorate.AsyncQuorate(urls, **options))

@@ -2,6 +2,7 @@
 # labels: integration plain
 """AsyncQuorate does all that Quorate does, never blocks its loop, and can be cancelled."""
 import asyncio
+import contextlib
 import contextvars
 import subprocess
 import sys
@@ -10,13 +11,12 @@ from typing import Any
 
 import event_loop
 from client_cases import LONG
-from cluster import ClusterTest, nightly, wait_until
+from cluster import ClusterTest, wait_until
 from faulty_relay import FaultyRelay
 from javascript import quorate
 from test_client_libraries import Suite
 
 
-@nightly
 class Python(Suite, ClusterTest):
     """Its name selects the cases that Quorate plays."""
 
@@ -76,6 +76,31 @@ class Tasks(ClusterTest):
         key = self.cancel(self.q.update("bank", self.prefix, plus_five), None).idempotency_key
         again = self.q.update("bank", self.prefix, plus_five, idempotency_key=key)
         self.assertEqual(event_loop.run(again).text, "5")
+
+    def test_a_write_that_times_out_counts_once(self) -> None:
+        async def with_timeout() -> None:
+            async with asyncio.timeout(None) as limit:
+                expire = asyncio.create_task(asyncio.to_thread(wait_until, lambda: self.client.get(
+                    self.prefix, namespace="bank").body == b"5", 30, "it takes effect"))
+                expire.add_done_callback(lambda _: limit.reschedule(0))
+                await self.q.add("bank", self.prefix, 5)
+
+        async def main() -> Any:
+            try:
+                await with_timeout()
+            except TimeoutError as error:
+                key = getattr(error.__context__, "idempotency_key")
+                return await self.q.add("bank", self.prefix, 5, idempotency_key=key)
+        self.relay.plan(["silence"])
+        self.assertEqual(event_loop.run(main()), 5)
+
+    def test_closing_can_be_awaited(self) -> None:
+        async def main() -> list[Any]:
+            async with contextlib.aclosing(self.q.follow("bank", self.prefix)) as values:
+                first = await anext(values)
+            await self.q.close()
+            return [first.text] + [value async for value in values]
+        self.assertEqual(event_loop.run(main()), ["0"])
 
     def test_headers_come_from_the_context_of_the_task(self) -> None:
         async def read(trace: str) -> list[str]:

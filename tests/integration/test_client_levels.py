@@ -4,15 +4,18 @@
 the libraries as it is through curl."""
 import contextlib
 import functools
+import pathlib
 import subprocess
 import threading
 import unittest
+import unittest.mock
 from typing import Any
 
 import event_loop
 import javascript
 from client_cases import LONG
-from cluster import Cluster, Threads, in_threads, nightly, wait_until
+from cluster import Cluster, Threads, in_threads, wait_until
+from faulty_relay import FaultyRelay
 from javascript import quorate
 from nginx import nginx
 from test_access import AccessFile, identity, reload
@@ -96,18 +99,24 @@ class BehindNginx(unittest.TestCase):
 
         # Tokens have their full length once they list seven keys.
         q.batch([{"op": "put", "ns": "bank", "key": f"{name}-{i}", "value": ""} for i in range(8)])
-        with self.cluster.paused():
+        with self.cluster.paused(self.cluster.proxies):
             threads = Threads(work, count).__enter__()
-            wait_until(lambda: self.total("quo_http_requests_waiting") >= min(count, 64), 30,
+            wait_until(lambda: self.unread_requests() >= min(count, 64), 30,
                        "the calls are under way at once")
         threads.__exit__(None)
+
+    def unread_requests(self) -> int:
+        """Counts the connections on which bytes wait for a proxy."""
+        ports = {f"{proxy.http_port:04X}" for proxy in self.cluster.proxies}
+        rows = map(str.split, pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:])
+        return sum(local[-4:] in ports and state == "01" and int(queues[-8:], 16) > 0
+                   for _, local, _, state, queues, *_ in rows)
 
     def total(self, metric: str) -> int:
         return sum(int(line.split()[1]) for proxy in self.cluster.proxies
                    for line in proxy.get("/metrics")[2].decode().splitlines()
                    if line.startswith(metric + " "))
 
-    @nightly
     def test_200_calls_at_once(self) -> None:
         for name, q in self.clients().items():
             self.crowd(q, name, 200)
@@ -119,7 +128,6 @@ class BehindNginx(unittest.TestCase):
             for name, q in self.clients(url).items():
                 self.crowd(q, name, 12)
 
-    @nightly
     def test_eventual_reads_pass_100_strong_ones_that_cannot_succeed(self) -> None:
         def read(q: Any, level: str, timeout: float, _: int) -> None:
             self.assertEqual(q.get("cache", "curl", level=level, timeout=timeout).text, "x")
@@ -141,6 +149,29 @@ class BehindNginx(unittest.TestCase):
             finally:
                 for node in absent:
                     node.start()
+
+    def test_eventual_reads_pass_100_strong_ones_that_hang(self) -> None:
+        """Strong reads that are refused give up their turns, but these keep them."""
+        def hold_back(request: Any) -> None:
+            if "level=strong" in request.path:
+                hanging.append(request.path)
+                go_on.wait()
+
+        relay = FaultyRelay(self.cluster.proxies[0].http_port)
+        self.addCleanup(relay.close)
+        self.enterContext(unittest.mock.patch.object(relay, "take_fault", hold_back))
+        self.curl("all", "-X", "PUT", "-d", "x")
+        clients = self.clients(relay.url)
+        for q in clients["asyncio"], clients["node"]:
+            hanging: list[str] = []
+            go_on = threading.Event()
+            with Threads(lambda _: q.get("cache", "curl", level="strong", timeout=4 * LONG), 100):
+                try:
+                    wait_until(lambda: len(hanging) >= quorate.CALLS_MAX, 30, "all turns are taken")
+                    self.assertEqual(q.get("cache", "curl", level="eventual").text, "x")
+                    self.assertEqual(len(hanging), quorate.CALLS_MAX, "none had to end first")
+                finally:
+                    go_on.set()
 
 
 if __name__ == "__main__":

@@ -1,20 +1,33 @@
 #!/usr/bin/env python3
 # labels: integration plain
-"""The libraries' locks exclude each other, stay with a living holder, and fence a stalled one."""
+"""The libraries' locks exclude each other, stay with a living holder, fence a stalled one, harm no
+data, and leave nothing behind."""
+import asyncio
+import contextlib
+import contextvars
+import functools
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
+import threading
 import time
 import unittest
 from typing import Any, Callable
 
+import chance
+import event_loop
 import javascript
+import releases
 from client_cases import LONG
-from cluster import ROOT, TIMEOUT_MS, Cluster, Threads, die_with_parent, nightly, wait_until
+from cluster import ROOT, TIMEOUT_MS, Cluster, Threads, die_with_parent, wait_until
 from faulty_relay import FaultyRelay
 from javascript import FOLDER, quorate
+
+CLIENTS = ROOT / "api" / "clients"
+Work = Callable[[Callable[[], str]], Any]
 
 
 class Locks(unittest.TestCase):
@@ -32,16 +45,45 @@ class Locks(unittest.TestCase):
         self.url = f"http://127.0.0.1:{self.port}"
         self.q = self.enterContext(quorate.Quorate(self.url, timeout=LONG))
 
-    def in_python(self, url: str, key: str, work: Callable[[Any], Any], **options: Any) -> None:
-        """`work` gets a function that says whether the lock is lost."""
+    def in_python(self, url: str, key: str, work: Work, **options: Any) -> None:
+        """`work` gets a function that says why the lock is lost, or "" while it is held."""
         with quorate.Quorate(url) as q, q.lock("bank", key, **options) as lock:
-            work(lock.lost.is_set)
+            work(lambda: lock.error.detail if lock.lost.is_set() else "")
 
-    def in_node(self, url: str, key: str, work: Callable[[Any], Any], **options: Any) -> None:
+    def in_task(self, url: str, key: str, work: Work, **options: Any) -> None:
+        async def main() -> None:
+            async with quorate.AsyncQuorate(url) as q, q.lock("bank", key, **options) as lock:
+                await asyncio.to_thread(
+                    work, lambda: lock.error.detail if lock.lost.is_set() else "")
+        event_loop.run(main())
+
+    def in_node(self, url: str, key: str, work: Work, **options: Any) -> None:
+        def reason(lost: int) -> str:
+            return str((self.node.call(0, "read", lost, "reason") or {}).get("detail", ""))
+
         self.node.call(
             javascript.Client(self.node, url).target, "withLock", "bank", key,
-            {name: 1000 * seconds for name, seconds in options.items()}, javascript.Function(
-                lambda lock: work(lambda: self.node.call(0, "read", lock["lost"], "aborted"))))
+            {name: 1000 * seconds for name, seconds in options.items()},
+            javascript.Function(lambda lock: work(lambda: reason(lock["lost"]))))
+
+    def in_each(self, play: Callable[[Any, str], None]) -> None:
+        """Plays a case with all three clients at once, each with a key of its own."""
+        holds = self.in_python, self.in_task, self.in_node
+        with Threads(lambda place: play(holds[place], f"{self.id()[-30:]}/{place}"), len(holds)):
+            pass
+        self.assertEqual(event_loop.take_complaints(), [])
+
+    def relay(self) -> FaultyRelay:
+        relay = FaultyRelay(self.port)
+        self.addCleanup(relay.close)
+        return relay
+
+    def traces(self, key: str) -> list[str]:
+        return sorted(self.q.keys("bank", key))
+
+    def requests(self) -> int:
+        text = self.cluster.proxies[0].get("/metrics")[2].decode()
+        return sum(map(int, re.findall(r"^quo_http_responses_total\S* (\d+)$", text, re.M)))
 
     def test_waiting_and_releasing(self) -> None:
         for hold in self.in_python, self.in_node:
@@ -69,23 +111,245 @@ class Locks(unittest.TestCase):
         self.assertEqual(ttls, [None, None])
 
     def test_it_is_renewed_until_the_cluster_is_out_of_reach(self) -> None:
-        def work(number: int, relay: FaultyRelay, is_lost: Callable[[], bool]) -> None:
-            self.assertRaises(quorate.ConditionFailed, self.in_python, self.url, f"lease{number}",
-                              id, wait=3.5)
-            self.assertFalse(is_lost())
-            relay.plan([], "outage")
-            wait_until(is_lost, 30, "the holder is told")
+        def play(hold: Any, key: str) -> None:
+            def work(why_lost: Callable[[], str]) -> None:
+                relay.plan(["answer-lost", "outage"])  # this renewal takes effect unseen
+                self.assertRaises(quorate.ConditionFailed, self.in_python, self.url, key, id,
+                                  wait=3.5)
+                self.assertEqual(why_lost(), "")
+                relay.plan([], "outage")
+                self.assertIn("quorum-unavailable", wait_until(why_lost, 30, "the holder is told"))
 
-        def hold(number: int) -> None:
-            relay = FaultyRelay(self.port)
-            self.addCleanup(relay.close)
-            (self.in_python, self.in_node)[number](
-                relay.url, f"lease{number}", lambda is_lost: work(number, relay, is_lost), ttl=3)
+            relay = self.relay()
+            hold(relay.url, key, work, ttl=3)
+        self.in_each(play)
 
-        with Threads(hold, 2):
-            pass
+    def test_a_name_that_holds_data_is_refused(self) -> None:
+        def play(hold: Any, key: str) -> None:
+            for name, value, ttl in [("", "x", "none"), ("", "", "none"), ("", "x", 600),
+                                     (".fence", "x", "none"), (".lock-queue", "7", "none")]:
+                etag = self.q.put("bank", key + name, value, ttl=ttl)
+                with self.assertRaises(quorate.NotApplied) as raised:
+                    hold(self.url, key, self.fail)
+                self.assertEqual((raised.exception.slug, self.traces(key)),
+                                 ("not-a-lock", [key + name]))
+                self.q.delete("bank", key + name, if_match=etag)
+        self.in_each(play)
 
-    @nightly
+    def test_a_value_that_replaces_the_lock_stays(self) -> None:
+        def play(hold: Any, key: str) -> None:
+            def overwrite(why_lost: Callable[[], str]) -> None:
+                self.q.put("bank", key, "data", ttl="none")
+                self.assertIn("overwritten", wait_until(why_lost, 30, "the holder is told"))
+
+            for work, ttl in (overwrite, 3), (lambda _: self.q.put("bank", key, "data"), 600):
+                hold(self.url, key, work, ttl=ttl)
+                self.assertEqual((self.traces(key), self.q.get("bank", key).text), ([key], "data"))
+                self.q.delete("bank", key)
+        self.in_each(play)
+
+    def test_its_transactions_refuse_its_own_keys(self) -> None:
+        program = """
+            import { Line, Quorate } from './javascript/quorate.js';
+            await new Quorate(process.argv[1]).withLock('bank', 'ü', {}, async (lock) => {
+                for (const line of [Line.put('bank', 'ü', 'x'), Line.delete('bank', 'ü.fence'),
+                    { op: 'add', ns: 'bank', key: Buffer.from('ü.lock-queue'), by: 1 }])
+                    await lock.transaction([line]).catch((error) => console.log(error.name));
+            });"""
+        self.assertEqual(subprocess.check_output(
+            ["node", "--input-type=module", "-e", program, self.url], cwd=CLIENTS),
+            3 * b"TypeError\n")
+        with self.q.lock("bank", "ü") as lock:
+            for line in (quorate.Line.put("bank", "ü", "x"), quorate.Line.delete("bank", "ü.fence"),
+                         {"op": "add", "ns": "bank", "key": "ü.lock-queue".encode(), "by": 1}):
+                self.assertRaisesRegex(ValueError, "another name", lock.transaction, [line])
+        self.assertEqual(self.traces("ü"), [])
+
+    def test_it_is_given_back_after_an_outage(self) -> None:
+        """The outage hides first the outcome of taking the lock, and then its release."""
+        def play(hold: Any, key: str) -> None:
+            relay = self.relay()
+            relay.plan([None, "answer-lost"], "outage")  # the first request begins the session
+            self.assertRaises(quorate.OutcomeUnknown, hold, relay.url, key, self.fail, ttl=3600)
+            self.assertEqual(self.traces(key), [key, key + ".fence"])
+            relay.plan([])
+            wait_until(lambda: not self.traces(key), 30, "it is given back")
+            hold(relay.url, key, lambda _: relay.plan([], "outage"), ttl=3600)
+            self.assertEqual(self.traces(key), [key, key + ".fence"])
+            relay.plan([])
+            wait_until(lambda: not self.traces(key), 30, "it is given back")
+        self.in_each(play)
+
+    def test_a_repeated_release_leaves_the_next_holder_alone(self) -> None:
+        def play(hold: Any, key: str) -> None:
+            relay = self.relay()
+            hold(relay.url, key, lambda _: relay.plan(["answer-lost"], "outage"), ttl=3600)
+            with self.q.lock("bank", key, ttl=3600, wait=0) as lock:
+                relay.plan([])
+                wait_until(lambda: len(relay.requests) >= 2, 30, "it tries again, and looks")
+                lock.transaction([quorate.Line.add("bank", "later")])
+        self.in_each(play)
+
+    def test_the_longest_name_works(self) -> None:
+        def play(hold: Any, key: str) -> None:
+            with self.q.lock("bank", key.ljust(4090, "x")):
+                self.assertRaises(quorate.ConditionFailed, hold, self.url, key.ljust(4090, "x"), id,
+                                  wait=0.1)
+            hold(self.url, key.ljust(4090, "x"), bool)
+        self.in_each(play)
+
+    def test_a_lock_that_nobody_else_wants_costs_two_requests(self) -> None:
+        def play(hold: Any, key: str) -> None:
+            relay = self.relay()
+            hold(relay.url, key, bool, ttl=600)
+            self.assertEqual([one.split("?")[0].split()[1] for one in relay.requests],
+                             ["/v1/sessions:begin", "/v1/batch", "/v1/batch"])
+        self.in_each(play)
+
+    def test_waiters_keep_their_order_when_one_gives_up(self) -> None:
+        order: list[int] = []
+        holds = 2 * [self.in_python, self.in_task, self.in_node]
+        with contextlib.ExitStack() as waiters, self.q.lock("bank", "order", ttl=600):
+            for number, hold in enumerate(holds):
+                waiters.enter_context(Threads(lambda _, number=number, hold=hold: hold(
+                    self.url, "order", lambda _: order.append(number), ttl=600), 1))
+                wait_until(lambda: len(self.traces("order.lock-queue.")) > number, 30, "it waits")
+                self.assertRaises(quorate.ConditionFailed, hold, self.url, "order", id, wait=0.1,
+                                  ttl=600)
+                wait_until(lambda: len(self.traces("order.lock-queue.")) == number + 1, 30,
+                           "the other has left")
+        self.assertEqual(order, list(range(len(holds))))
+        wait_until(lambda: not self.traces("order"), 30, "nothing is left")
+
+    def test_200_waiters_of_20_clients_cost_12_requests_each(self) -> None:
+        python = [self.enterContext(quorate.Quorate(self.url, timeout=LONG)) for _ in range(10)]
+        node = [javascript.Client(self.node, self.url, timeout=LONG) for _ in range(10)]
+
+        def wait(number: int) -> None:
+            if number % 2:
+                with python[number // 20].lock("bank", "crowd", ttl=600):
+                    return
+            self.node.call(node[number // 20].target, "withLock", "bank", "crowd", {"ttl": 600000},
+                           javascript.Function(bool))
+
+        before = self.requests()
+        with contextlib.ExitStack() as waiters, self.q.lock("bank", "crowd", ttl=600):
+            waiters.enter_context(Threads(wait, 200))
+            wait_until(lambda: len(self.traces("crowd.lock-queue.")) == 20, 60, "all clients wait")
+        self.assertLessEqual(self.requests() - before, 12 * 200)
+        wait_until(lambda: not self.traces("crowd"), 30, "nothing is left")
+
+    def test_renewals_have_the_headers_of_the_caller(self) -> None:
+        trace, user, relay = contextvars.ContextVar[str]("trace"), threading.local(), self.relay()
+        failures = [RuntimeError("the request has ended")]
+
+        def headers() -> dict[str, str]:
+            if len(relay.requests) > 2 and failures:
+                raise failures.pop()
+            return {"Trace": trace.get(), **vars(user)}
+
+        trace.set("mine")
+        user.User = "ada"
+        q = self.enterContext(quorate.Quorate(relay.url, headers=headers))
+        with q.lock("bank", "traced", ttl=3) as lock:
+            wait_until(lambda: len(relay.requests) > 3, 30, "it is renewed twice")
+            self.assertFalse(lock.lost.is_set())
+        for request in relay.requests:
+            self.assertIn("Trace: mine\nUser: ada", request)
+
+    def test_an_event_loop_that_ends_gives_back_what_its_tasks_have(self) -> None:
+        async def main() -> None:
+            async def hold() -> None:
+                async with q.lock("bank", "ending", ttl=3600):
+                    await asyncio.sleep(3600)
+
+            tasks = [asyncio.create_task(hold()) for _ in range(2)]
+            while len(await asyncio.to_thread(self.traces, "ending")) < 2:
+                self.assertFalse(any(task.done() for task in tasks))
+
+        q = quorate.AsyncQuorate(self.url, timeout=LONG)
+        self.addCleanup(q.close)
+        asyncio.run(main())
+        self.assertEqual(self.traces("ending"), [])
+
+    def starters(self, key: str, ttl: float, rounds: int) -> list[Callable[[], Any]]:
+        """Returns a function for each kind of worker, which starts one more."""
+        if reason := releases.why_impossible("0.6.0"):
+            self.skipTest(reason)
+        old = self.cluster.folder / "0.6.0"
+        old.mkdir(exist_ok=True)
+        for name, copy in ("python/quorate.py", "quorate.py"), ("javascript/quorate.js", "q.mjs"):
+            (old / copy).write_bytes(subprocess.check_output(
+                ["git", "show", f"{releases.COMMITS['0.6.0']}:api/clients/{name}"], cwd=ROOT))
+        seeds, log = chance.drawn(key), self.enterContext((self.cluster.folder / key).open("a"))
+
+        def start(program: list[Any], library: Any, manner: str) -> Any:
+            worker = self.enterContext(subprocess.Popen(
+                [*program, library, manner, self.url, key, str(ttl), str(rounds),
+                 str(seeds.randrange(1, 2 ** 31))], stdout=log, stdin=subprocess.PIPE,
+                preexec_fn=die_with_parent))
+            self.addCleanup(worker.kill)
+            return worker
+
+        python = [sys.executable, "-B", FOLDER / "lock_worker.py"]
+        node = ["node", FOLDER / "lock_worker.mjs"]
+        return [functools.partial(start, *given) for given in (
+            (python, CLIENTS / "python", "interrupted"), (python, CLIENTS / "python", "cancelled"),
+            (node, CLIENTS / "javascript" / "quorate.js", "cancelled"), (python, old, "patient"),
+            (node, old / "q.mjs", "patient"))]
+
+    def said(self, key: str, word: str) -> list[list[Any]]:
+        lines = (self.cluster.folder / key).read_text().split("\n")[:-1]
+        return [rest for first, *rest in map(json.loads, lines) if first == word]
+
+    def assert_took_turns(self, key: str) -> None:
+        """Each holder has added 1 to a counter, and also to a number that it had read before."""
+        with self.q.lock("bank", key):
+            count = self.q.counter("bank", f"count/{key}")
+            self.assertEqual(self.q.counter("bank", f"copy/{key}"), count)
+        tokens, sums = zip(*sorted(self.said(key, "wrote"), key=lambda one: one[1]))
+        self.assertEqual((list(tokens), len(set(sums))), (sorted(tokens), len(sums)))
+        self.assertLessEqual(sums[-1], count)
+
+    def test_callers_give_up_and_fork_at_random(self) -> None:
+        """Nothing expires here, so whatever a caller left behind would stop all others."""
+        workers = [start() for start in self.starters("impatient", 3600, 40)]
+
+        def are_done() -> bool:
+            self.assertEqual([worker.poll() for worker in workers], len(workers) * [None])
+            return len(self.said("impatient", "done")) == len(workers)
+
+        wait_until(are_done, 60, "all rounds are played")
+        wait_until(lambda: not self.traces("impatient"), 1, "nothing is left")
+        self.assertTrue(self.said("impatient", "gave up"))
+        self.assert_took_turns("impatient")
+
+    def test_callers_are_paused_and_killed_at_random(self) -> None:
+        starts, draw = self.starters("mortal", 1, 10 ** 6), chance.drawn("fates")
+        workers = [start() for start in starts]
+
+        def see_progress() -> None:
+            before = len(self.said("mortal", "wrote"))
+            wait_until(lambda: len(self.said("mortal", "wrote")) > before + 2, 60, "others go on")
+
+        for place in draw.sample(2 * list(range(len(workers))), 2 * len(workers)):
+            see_progress()
+            time.sleep(draw.uniform(0, 0.05))
+            self.assertIsNone(workers[place].poll())
+            if draw.random() < 0.4:
+                workers[place].kill()
+                workers[place] = starts[place]()
+            else:
+                workers[place].send_signal(signal.SIGSTOP)
+                see_progress()
+                workers[place].send_signal(signal.SIGCONT)
+        for worker in workers:
+            worker.kill()
+            worker.wait()
+        wait_until(lambda: self.traces("mortal") in ([], ["mortal.fence"]), 10, "the keys expire")
+        self.assert_took_turns("mortal")
+        wait_until(lambda: not self.traces("mortal"), 10, "nothing is left")
+
     def test_stopped_holders_and_killed_nodes(self) -> None:
         """Each holder writes until it is refused, and a counter puts all writes in order."""
         logs = [self.cluster.folder / f"holder-{number}" for number in range(3)]
@@ -103,7 +367,7 @@ class Locks(unittest.TestCase):
             with logs[number].open("w") as log:
                 holders.append(self.enterContext(subprocess.Popen(
                     commands[number], stdout=log, preexec_fn=die_with_parent,
-                    env={**os.environ, "PYTHONPATH": str(ROOT / "api/clients/python")})))
+                    env={**os.environ, "PYTHONPATH": str(CLIENTS / "python")})))
             self.addCleanup(holders[-1].kill)
             wait_until(lambda: said("wrote", number), 60, "the lock passes on")
             node.kill()

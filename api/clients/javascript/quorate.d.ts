@@ -7,10 +7,12 @@ export type Level = LevelName | (string & {});
 type LevelName = 'eventual' | 'session' | 'bounded' | 'quorum' | 'strong' | 'all';
 type LevelParameter = `${'r' | 'w' | 'dw' | 'else' | 'within' | 'timeout' | 'max-stale' |
     'not-before' | 'not-after'}=` | 'sloppy';
-/** Refuses a level that is misspelt in the source. Any other string is checked when it is used. */
-type Spelled<L> = { level?: string extends L ? L :
-    L extends LevelName | `${LevelName}${';' | ' '}${string}` | `${LevelParameter}${string}` ? L :
-    LevelName };
+type Spelling<L> = L extends LevelName | `${LevelName}${';' | ' '}${string}` |
+    `${LevelParameter}${string}` ? 'right' : string extends L ? 'right' : 'wrong';
+/** Refuses a level that is misspelt in the source. Any other string is checked when it is used.
+ * Unlike a conditional type, an index lets a type parameter pass if its constraint does. */
+type Spelled<L> = { level?: L &
+    keyof { right: Record<string, 0>; wrong: Record<LevelName, 0> }[Spelling<L>] };
 
 export interface QuorateOptions {
     /** A token for proxies with an access file. It is sent as "Authorization: Bearer TOKEN". */
@@ -378,7 +380,8 @@ export class Quorate {
     transfer(lines: Iterable<Line>, options?: CallOptions & { idempotencyKey?: string }):
         Promise<LineAnswer[]>;
 
-    /** Holds a lock, in a namespace of kind cas, while `work` runs, and returns its result. */
+    /** Holds a lock, in a namespace of kind cas, while `work` runs, and returns its result. The key
+     * must not be used for data. */
     withLock<Result>(namespace: string, key: Key, options: LockOptions,
         work: (lock: Lock) => Result | Promise<Result>): Promise<Result>;
 }
@@ -399,14 +402,14 @@ export interface LockOptions {
     ttl?: number | string;
     /** If the lock is not free within this time, ConditionFailed is thrown (Infinity). */
     wait?: number;
-    /** Ends the wait for the lock. */
+    /** Ends the wait for the lock. If that was just being taken, it is given back. */
     signal?: AbortSignal;
 }
 
 export interface Lock {
     /** The fencing token: each later holder has a greater one. */
     readonly token: string;
-    /** It is aborted, with LockLost, when the lock could not be renewed in time. */
+    /** It is aborted when the lock is lost. Its `reason` is a LockLost that says why. */
     readonly lost: AbortSignal;
     /** Like the client's, for 1 to 15 writes. Throws LockLost, and changes nothing, if somebody else
      * has taken the lock since. */
@@ -418,7 +421,8 @@ export class QuorateError extends Error {
     protected constructor();
     /** The kind of problem, such as "quorum-unavailable"; every proxy explains it at
      * /problems/SLUG. The client's own are "unreachable", "not-trusted", "too-many-calls",
-     * "cancelled", "lock-lost", and "http-error" for the answer of another server. */
+     * "too-many-files", "cancelled", "lock-lost", "not-a-lock", and "http-error" for the answer of
+     * another server. */
     readonly slug: string;
     /** The HTTP status, or 0 if no proxy has answered. */
     readonly status: number;

@@ -47,6 +47,9 @@ const PASSIVE_MAX = 4096; // passive writes that a client keeps track of one by 
 const REPEAT_BYTES = 2048, REPEAT_TIME = 300000;
 const AHEAD = 600000; // no genuine token is this far ahead of the clock
 const LOCK_TTL = 10000;
+const LOCK_MARK = 'quorate-lock '; // the value of a lock's key is this and its holder's random name
+const LOCK_KEY_BYTES = 4000; // a lock with a longer name has no room for the names of its queue
+const LOCK_NEIGHBOURS = 8; // a waiter looks at this many tickets before its own
 const ANSWER_MAX = 256 * 1024 * 1024; // bytes
 const NAMESPACES_AGE = 300000; // the namespaces' kinds and default levels are cached this long
 // These refusals may mean that the namespace was changed or removed, so the client asks sooner.
@@ -97,10 +100,18 @@ const MISTAKES = new Set(['bad-query', 'bad-key', 'bad-consistency', 'bad-header
 // Node.js reports these codes when no connection could be made, so nothing was sent.
 const NOT_CONNECTED = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH',
     'ENETUNREACH', 'UND_ERR_CONNECT_TIMEOUT']);
+const NO_DESCRIPTOR = new Set(['EMFILE', 'ENFILE']);
 const NOT_TRUSTED = /CERT|UNABLE_TO_VERIFY/;
 const REQUEST_ID = 'quorate-'; // every Request-Id that this library sends begins with this
 // Browsers silently resend a request if its connection breaks.
 const IS_BROWSER = 'document' in globalThis || 'WorkerNavigator' in globalThis;
+// Node.js keeps here what carries the requests of fetch(): undici's global dispatcher. The number
+// names its interface. With a release of undici that is not listed, the client calls fetch().
+const UNDICI = parseInt(globalThis['process']?.versions?.undici);
+const DISPATCHER = Symbol.for(`undici.globalDispatcher.${{ 5: 1, 6: 1, 7: 1, 8: 2 }[UNDICI]}`);
+const UNRESERVED = /^[\w.~-]*$/; // a URL can have such a text as it is
+const ENCODER = new TextEncoder(), DECODER = new TextDecoder();
+const EXACT_DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
 
 export class QuorateError extends Error {
     slug; status; outcome; title; detail; remedy; receipt; etag; value; ttl; line; failedLine;
@@ -151,7 +162,7 @@ export class Receipt {
 }
 
 export class Value {
-    #receipt; // private, so that two reads of one value are equal
+    #receipt; // or the Answer that has it; private, so that two reads of one value are equal
 
     constructor(bytes, etag, contentType, ttl, receipt) {
         this.bytes = bytes;
@@ -162,11 +173,11 @@ export class Value {
     }
 
     get receipt() {
-        return this.#receipt;
+        return this.#receipt instanceof Answer ? this.#receipt.receipt : this.#receipt;
     }
 
     text() {
-        return new TextDecoder('utf-8', { ignoreBOM: true }).decode(this.bytes);
+        return EXACT_DECODER.decode(this.bytes);
     }
 
     json() {
@@ -235,6 +246,32 @@ export class Line {
     }
 }
 
+/* What a proxy has answered. Few callers look at the receipt, so it is parsed when one does. */
+class Answer {
+    #receipt;
+
+    constructor(status, headers, body) {
+        this.status = status;
+        this.headers = headers;
+        this.body = body;
+    }
+
+    get receipt() {
+        return this.#receipt ??= receiptOf(this.headers.get('Consistency-Receipt'));
+    }
+}
+
+/* Headers, as far as this file reads them, from pairs whose names are in lower case. */
+class Fields extends Map {
+    get(name) {
+        return super.get(name.toLowerCase()) ?? null;
+    }
+
+    has(name) {
+        return super.has(name.toLowerCase());
+    }
+}
+
 /* The state that all requests of one call share. */
 class Call {
     isPatient = false; // set for a follower, which retries without a time limit
@@ -249,6 +286,7 @@ class Call {
     isBound = false; // they cover the client's passive writes, too
     hasShrunk = false; // it has tried again with a shorter header
     began = performance.now();
+    lane = ''; // for a lock's own call, what it does; calls take turns only within their lane
     turn = null; // the kind of calls among which it has a turn
 
     /* `names` lists the options that the method takes. A null option counts as not given. */
@@ -291,7 +329,8 @@ class Call {
 
     /* Calls `action` after `time`, or on cancellation. Returns a function that stops watching. */
     watch(time, action) {
-        const timer = setTimeout(action, Math.min(Math.max(time, 0), TIMER_MAX));
+        const timer = time === Infinity ? undefined :
+            setTimeout(action, Math.min(Math.max(time, 0), TIMER_MAX));
         this.options.signal?.addEventListener('abort', action);
         return () => {
             clearTimeout(timer);
@@ -303,17 +342,26 @@ class Call {
         this.options.signal?.throwIfAborted();
     }
 
-    async sleep(time) {
-        this.check();
-        let forget = () => {};
-        await new Promise((resolve) => { forget = this.watch(time, resolve); });
-        forget();
-        this.check();
+    sleep(time) {
+        return this.waitFor(new Promise(() => {}), time);
     }
 
-    tell(receipt) {
-        if (receipt)
-            this.options.onReceipt?.(receipt);
+    /* Waits for the promise, but at most for `time`. A cancellation throws. */
+    async waitFor(promise, time = Infinity) {
+        let forget = () => {};
+        try {
+            this.check();
+            await Promise.race([promise, new Promise((resolve) => { forget = this.watch(time, resolve); })]);
+            this.check();
+        } finally {
+            forget();
+        }
+    }
+
+    /* Reports the receipt of an answer or an error. */
+    tell(source) {
+        if (this.options.onReceipt && source?.receipt)
+            this.options.onReceipt(source.receipt);
     }
 
     /* Returns the error for the whole write, given that of its last attempt or its cancellation. */
@@ -463,6 +511,7 @@ class Cluster {
     probes = new Map(); // the last one of each proxy, by its URL
     attempts = 0; // how many requests wait for their answer, not counting probes
     turns = new Turns();
+    lockCallers = new Map(); // for each lock, those who hold it or wait, in the order of arrival
     #nextLook = 0;
 
     constructor(urls, options) {
@@ -478,11 +527,16 @@ class Cluster {
         const fetch = given.fetch ?? globalThis.fetch;
         need('fetch', fetch, typeof fetch === 'function', 'a function');
         this.fetch = fetch.bind(globalThis);
+        // Only the source tells the fetch() of Node.js from a mock or a wrapper, which must be used.
+        this.mayDispatch = /internal\/deps\/undici|lazyUndici\(\)/.test(String(fetch));
+        this.origins = new Map(this.urls.map((url) => [url, new URL(url).origin]));
     }
 
     /* Returns the places of all proxies, in the order in which a call should try them. `isAlive`
      * asks the proxy at a URL for a sign of life. */
     route(isAlive) {
+        if (this.urls.length === 1)
+            return [0];
         const isFar = this.current >= this.near;
         if (isFar && performance.now() > this.#nextLook) {
             this.#nextLook = performance.now() + RETURN;
@@ -501,6 +555,14 @@ class Cluster {
             return null;
         const [place, ...others] = last ?? this.route(isAlive);
         return [...others, place];
+    }
+
+    /* Begins a request. Returns a function that aborts it. */
+    send(url, path, message, listener) {
+        const dispatcher = this.mayDispatch && globalThis[DISPATCHER], origin = this.origins.get(url);
+        return dispatcher?.dispatch && !dispatcher.isMockActive ?
+            dispatch(dispatcher, origin, url.slice(origin.length) + path, message, listener) :
+            sendByFetch(this.fetch, url + path, message, listener);
     }
 
     /* A proxy has served what another could not. That is no reason to leave the near ones, which
@@ -914,81 +976,376 @@ class SessionState {
     }
 }
 
-/* A lock is two keys. KEY expires unless it is renewed. KEY.fence is written once by each holder,
- * so its ETag can guard the holder's transactions whatever the renewals are doing. */
+/* One caller's use of a lock. Its requests are never cancelled halfway: if the caller gives up, they
+ * end in the background, and what they have left is removed.
+ *
+ * A lock is two keys, whose value is the holder's name; that of release 0.6.0 is empty. KEY expires
+ * unless it is renewed. KEY.fence is written once by each holder, so its ETag can guard the holder's
+ * transactions whatever the renewals are doing.
+ *
+ * The callers of one client wait for each other, and only the first asks the cluster. If it has to
+ * wait there, it draws a ticket N from the counter KEY.lock-queue, keeps KEY.lock-queue.N alive, and
+ * watches the nearest ticket before its own. That queue only saves requests: a waiter that misses
+ * its place tries too early, and is refused by KEY.
+ *
+ * Keys are percent-encoded here, so that they can be compared. */
 class Lease {
     token = '';
+    isHeld = false;
     lost = new AbortController();
-    #released = new AbortController();
+    #cluster; #client; #namespace; #key; #fence; #queue; #hasQueue; #ttl; #timeout;
+    #name = LOCK_MARK + newKey();
+    #stop = new AbortController();
+    #pauses; // a call that only waits, until the caller is done
+    #work = Promise.resolve(); // taking and renewing
+    #own = new Map(); // the keys that may have its name, with their last ETags
+    #doubt = null; // an attempt whose outcome is unknown
+    #ticket = 0;
     #renewed = 0;
 
-    constructor(client, namespace, key, ttl, timeout) {
+    constructor(cluster, namespace, key, ttl, client) {
         need('the ttl of a lock', ttl, ttl !== 'none', 'a duration, or a dead holder keeps it');
-        this.client = client;
-        this.namespace = namespace;
-        this.key = key;
-        this.fence = Uint8Array.of(...bytesOf('the key', key), ...bytesOf('the key', '.fence'));
-        this.ttl = parseInt(ttlOf(ttl).ttl);
-        this.timeout = Math.min(this.ttl, timeout);
+        this.#key = about('GET', 'kv', namespace, key, {}).path.split('/').at(-1);
+        this.#fence = `${this.#key}.fence`;
+        this.#queue = `${this.#key}.lock-queue`;
+        this.#hasQueue = bytesOf('the key', key).length <= LOCK_KEY_BYTES;
+        this.#cluster = cluster;
+        this.#client = client;
+        this.#namespace = namespace;
+        this.#ttl = parseInt(ttlOf(ttl).ttl);
+        this.#timeout = Math.min(this.#ttl, cluster.timeout);
+        this.#pauses = new Call({ signal: this.#stop.signal }, [], Infinity);
     }
 
-    async acquire(signal) {
-        const { namespace, key, fence, ttl, timeout } = this;
-        this.#renewed = performance.now();
-        [, this.token] = await this.client.transaction([
-            Line.put(namespace, key, '', { ttl, onlyNew: true }),
-            Line.put(namespace, fence, '', { ttl: 'none' }),
-        ], { timeout, signal });
+    // The caller's side
+
+    take(wait) {
+        const taken = this.#take(performance.now() + wait);
+        this.#work = taken.then(() => this.#renew(), () => {}).then(() => {
+            if (!this.#stop.signal.aborted && this.isHeld)
+                this.#makeWay();
+        });
+        return taken;
     }
+
+    /* Gives back all that it has. The result waits for one try, and not for long. */
+    end() {
+        this.#stop.abort();
+        const tried = new Promise((resolve) => this.#work.then(() => this.#giveBack(resolve)));
+        return new Call({}, [], Infinity).waitFor(tried, this.isHeld ? this.#timeout : PAUSE_MAX);
+    }
+
+    async transaction(lines, options) {
+        const call = new Call(options, ['timeout', 'idempotencyKey'], this.#cluster.timeout);
+        const given = linesOfTransaction(lines), start = `${encode(this.#namespace)}/kv/`;
+        for (const line of given) {
+            const record = new SentLine(MEMBERS.get(line) ?? line).record();
+            if (record === start + this.#key || record === start + this.#fence ||
+                record.startsWith(start + this.#queue))
+                throw new TypeError(`a line has the key ${record.slice(start.length)}, which the ` +
+                    'lock itself uses: the lock should have another name than the data');
+        }
+        const check = this.#checkOfFence();
+        try {
+            return (await this.#client.transact([...given, check], call)).slice(0, -1);
+        } catch (error) {
+            throw error instanceof ConditionFailed && error.failedLine === check ?
+                this.#lose('It has been released, or somebody else has taken it.', error) : error;
+        }
+    }
+
+    // Taking it
+
+    async #take(end) {
+        await this.#waitForOwnCallers(end);
+        for (let oldFence; ;) { // the ETag of a fence that a dead holder has left
+            const isLast = performance.now() >= end;
+            const refusal = await this.#attempt(oldFence, this.#hasQueue && !this.#ticket && !isLast);
+            if (!refusal) {
+                this.isHeld = !this.#stop.signal.aborted;
+                return;
+            }
+            const seen = await this.#lookAtLock(), lastFence = oldFence;
+            oldFence = seen.has(this.#key) ? undefined : seen.get(this.#fence)?.etag;
+            if (isLast && (seen.has(this.#key) || oldFence === lastFence))
+                throw refusal;
+            if (!isLast)
+                await this.#waitInQueue(seen, end);
+        }
+    }
+
+    async #waitForOwnCallers(end) {
+        const { lockCallers } = this.#cluster, name = `${this.#namespace}/${this.#key}`;
+        const callers = lockCallers.get(name) ?? new Map();
+        const turn = new Promise((resolve) => lockCallers.set(name, callers.set(this, resolve)));
+        if (callers.size > 1)
+            await this.#pauses.waitFor(turn, Math.ceil(end - performance.now()) + 1);
+    }
+
+    /* Lets the client's next caller ask the cluster. */
+    #makeWay() {
+        const { lockCallers } = this.#cluster, name = `${this.#namespace}/${this.#key}`;
+        const callers = lockCallers.get(name);
+        callers?.delete(this);
+        const [begin] = callers?.values() ?? [];
+        if (begin)
+            begin();
+        else
+            lockCallers.delete(name);
+    }
+
+    /* Returns the refusal, or null if the lock is taken. */
+    async #attempt(oldFence, needsEmptyQueue) {
+        this.#pauses.check();
+        const lines = [this.#put(this.#key, this.#name), this.#put(this.#fence, this.#name, oldFence)];
+        if (needsEmptyQueue)
+            lines.push(Line.check(this.#namespace, keyOf(this.#queue), { onlyNew: true }));
+        this.#renewed = performance.now();
+        return this.#sendAttempt(lines).then(() => null, (error) => {
+            if (error instanceof ConditionFailed)
+                return error;
+            if (!(error instanceof NotApplied) && error?.idempotencyKey)
+                this.#doubt = { lines, idempotencyKey: error.idempotencyKey };
+            throw error;
+        });
+    }
+
+    async #sendAttempt(lines, idempotencyKey) {
+        const [etag, token] =
+            await this.#client.transact(lines, this.#call('take', this.#timeout, { idempotencyKey }));
+        this.#own.set(this.#key, etag).set(this.#fence, token);
+        this.token = token;
+    }
+
+    /* Returns when the lock is worth another attempt. */
+    async #waitInQueue(first, end) {
+        let seen = first;
+        if (this.#hasQueue && !this.#ticket && (seen.has(this.#key) || seen.has(this.#queue))) {
+            const line = Line.add(this.#namespace, keyOf(this.#queue), 1, { ttl: this.#ttl });
+            this.#ticket = (await this.#send([line]))[0].document.value;
+            await this.#keepTicket();
+            seen = await this.#lookAtLock();
+        }
+        for (let left; (left = end - performance.now()) > 0; seen = await this.#lookAtLock()) {
+            const earlier = this.#tickets(this.#ticket - LOCK_NEIGHBOURS, this.#ticket - 1);
+            const awaited = [...earlier.reverse(), this.#key].find((key) => seen.has(key));
+            if (!awaited)
+                return;
+            if (this.#ticket)
+                await this.#keepPlace(seen);
+            // No request notices that a key expires, so the wait ends by then.
+            if (await this.#isDeleted(awaited, Math.min(left, seen.get(awaited).ttl, this.#ttl / 3)))
+                return;
+        }
+    }
+
+    /* Renews the ticket and the counter, if they might not outlast two more waits. */
+    async #keepPlace(seen) {
+        const isDue = (value) => !value || value.ttl < 0.7 * this.#ttl;
+        const own = seen.get(`${this.#queue}.${this.#ticket}`), counter = seen.get(this.#queue);
+        if (isDue(own) && (!own || own.text() === this.#name))
+            await this.#keepTicket(own);
+        const last = Number(counter?.text() ?? 0);
+        if (isDue(counter) || last < this.#ticket)
+            await this.#send([this.#put(this.#queue, `${Math.max(last, this.#ticket)}`, counter?.etag)]);
+    }
+
+    async #keepTicket(old) {
+        const key = `${this.#queue}.${this.#ticket}`;
+        this.#own.set(key, '"unknown"'); // if no answer comes, #removeTraces() looks for itself
+        const [{ status, etag }] = await this.#send([this.#put(key, this.#name, old?.etag)]);
+        if (status < 300)
+            this.#own.set(key, etag);
+    }
+
+    /* Waits for that. If the waits of other locks have all turns, it only pauses. */
+    async #isDeleted(key, time) {
+        const end = performance.now() + time, { turns } = this.#cluster;
+        const call = this.#call('watch', Math.min(time, PAUSE_MAX), { signal: this.#stop.signal });
+        try {
+            if (!await turns.take(kindOf([], call), call))
+                return false;
+            const wait = Math.min(Math.max(end - performance.now(), 1), 1000 * WAIT_SECONDS);
+            call.timeout = this.#cluster.timeout;
+            call.restart(wait);
+            const read = aboutListed('kv', this.#namespace, key, { level: 'strong' });
+            return await this.#client.hasChanged(read, '*', wait / 1000, call)
+                .then(() => false, unlessNotFound(true));
+        } finally {
+            turns.end(call);
+        }
+    }
+
+    // Holding it
 
     /* Runs until the lock is released or lost. Its time counts from before each request, so the
      * holder gives up no later than the key expires. */
-    async renew() {
-        const { ttl } = this, { signal } = this.#released, pauses = new Call({ signal }, [], ttl);
-        const line = Line.put(this.namespace, this.key, '', { ttl, ifMatch: '*' });
+    async #renew() {
+        const ttl = this.#ttl;
         let cause;
-        while (!signal.aborted && !(cause instanceof ConditionFailed)) {
+        while (!this.#stop.signal.aborted && !this.lost.signal.aborted) {
             try {
-                await pauses.sleep(Math.max(this.#renewed + ttl / 3 - performance.now(),
+                await this.#pauses.sleep(Math.max(this.#renewed + ttl / 3 - performance.now(),
                     Math.min(PAUSE_MIN, ttl / 10)));
-                const began = performance.now(), left = this.#renewed + 0.9 * ttl - began;
-                if (left <= 0)
-                    break;
-                await this.transaction([line], { timeout: Math.min(left, this.timeout), signal });
-                this.#renewed = began;
+                const began = performance.now(), end = this.#renewed + 0.9 * ttl;
+                if (began >= end) {
+                    const reason = cause?.message?.split('\n')[0] ?? 'This process has stalled.';
+                    this.#lose(`It could not be renewed in time: ${reason}`, cause);
+                } else if (await this.#renewOnce(end)) {
+                    [this.#renewed, cause] = [began, undefined];
+                }
             } catch (error) {
-                cause = error;
+                cause ??= error; // later attempts may fail only for lack of time
             }
         }
-        this.#lose(cause);
     }
 
-    #lose(cause) {
-        const error = errorOf({ type: 'lock-lost', title: 'The lock is no longer held',
-            detail: 'It has been released or has expired, and somebody else may have taken it.',
+    async #renewOnce(end) {
+        const call = () =>
+            this.#call('renew', Math.min(milliseconds(end - performance.now()), this.#timeout));
+        try {
+            const lines = [this.#put(this.#key, this.#name, this.#own.get(this.#key)), this.#checkOfFence()];
+            this.#own.set(this.#key, (await this.#client.transact(lines, call()))[0]);
+            return true;
+        } catch (error) {
+            if (!(error instanceof ConditionFailed))
+                throw error;
+        }
+        const seen = await this.#look([this.#key, this.#fence], call()), value = seen.get(this.#key);
+        if (seen.get(this.#fence)?.etag !== this.token)
+            this.#lose('Somebody else has taken it, or has changed its fence.');
+        else if (!value)
+            this.#lose('Its key has expired, or was deleted.');
+        else if (value.text() !== this.#name)
+            this.#lose('Its key was overwritten. A lock needs another name than the data.');
+        else // an earlier renewal has taken effect unseen
+            this.#own.set(this.#key, value.etag);
+        return false;
+    }
+
+    #lose(detail, cause) {
+        const error = errorOf({ type: 'lock-lost', title: 'The lock is no longer held', detail,
             do: 'Take the lock again, and read again what it guards.' }, 412, 'not-applied', { cause });
-        if (!this.#released.signal.aborted)
+        if (!this.#stop.signal.aborted)
             this.lost.abort(error);
         return error;
     }
 
-    async transaction(lines, options) {
-        const check = Line.check(this.namespace, this.fence, { ifMatch: this.token });
-        try {
-            return (await this.client.transaction([...several('lines', lines), check], options))
-                .slice(0, -1);
-        } catch (error) {
-            throw error instanceof ConditionFailed && error.failedLine === check ?
-                this.#lose(error) : error;
+    // Giving it back
+
+    /* Goes on trying until all has expired anyway, and calls `onTry` after each try. */
+    async #giveBack(onTry) {
+        const end = performance.now() + this.#ttl;
+        for (let pause = PAUSE_MIN; ; pause = Math.min(2 * pause, PAUSE_MAX)) {
+            const isDone = await this.#removeTraces().then(() => true,
+                (error) => error instanceof QuorateError && !isPassing(error));
+            this.#makeWay();
+            onTry();
+            if (isDone || performance.now() + pause > end)
+                return;
+            // This must not keep a program from ending.
+            await new Promise((resolve) => Object(setTimeout(resolve, pause)).unref?.());
         }
     }
 
-    async release() {
-        this.#released.abort();
-        await this.client.transaction([
-            Line.delete(this.namespace, this.fence, { ifMatch: this.token }),
-            Line.delete(this.namespace, this.key),
-        ], { timeout: this.timeout }).catch(() => {}); // it has passed on already, or will expire
+    async #removeTraces() {
+        if (this.#doubt) {
+            // Once the attempt has been repeated, it cannot take effect any later.
+            await this.#sendAttempt(this.#doubt.lines, this.#doubt.idempotencyKey)
+                .catch((error) => error instanceof NotApplied || Promise.reject(error));
+            this.#doubt = null;
+        }
+        while (this.#own.size > 0) {
+            const seen = await this.#deleteOwn() ? [] : await this.#look([...this.#own.keys()]);
+            this.#own = new Map([...seen].filter(([, value]) => value.text() === this.#name)
+                .map(([key, value]) => [key, value.etag]));
+        }
+        await this.#removeEmptyQueue();
+    }
+
+    /* Returns false if one of the keys has changed, and then deletes none. */
+    async #deleteOwn() {
+        const lines = [...this.#own].map(([key, ifMatch]) =>
+            Line.delete(this.#namespace, keyOf(key), { ifMatch }));
+        if (lines.length === 1)
+            return (await this.#send(lines))[0].status < 300;
+        return this.#client.transact(lines, this.#call('release', this.#timeout)).then(() => true,
+            (error) => !(error instanceof ConditionFailed) && Promise.reject(error));
+    }
+
+    /* Each waiter deletes its ticket before it looks, so the last one finds no other. */
+    async #removeEmptyQueue() {
+        for (let middle = this.#ticket; middle;) {
+            const seen = await this.#look([this.#queue,
+                ...this.#tickets(middle - LOCK_NEIGHBOURS, middle + LOCK_NEIGHBOURS)]);
+            const counter = seen.get(this.#queue);
+            if (!counter || seen.size > 1 || !/^\d+$/.test(counter.text()))
+                return;
+            if (Number(counter.text()) <= middle + LOCK_NEIGHBOURS) {
+                await this.#send([Line.delete(this.#namespace, keyOf(this.#queue),
+                    { ifMatch: counter.etag })]);
+                return;
+            }
+            middle = Number(counter.text());
+        }
+    }
+
+    // Requests
+
+    #tickets(first, last) {
+        const keys = [];
+        for (let ticket = Math.max(first, 1); ticket <= last; ticket++)
+            keys.push(`${this.#queue}.${ticket}`);
+        return keys;
+    }
+
+    /* Returns a line that replaces the value with this ETag, or else no value. */
+    #put(key, value, ifMatch) {
+        return Line.put(this.#namespace, keyOf(key), value,
+            { ttl: key === this.#fence ? 'none' : this.#ttl, ifMatch, onlyNew: !ifMatch });
+    }
+
+    #checkOfFence() {
+        return Line.check(this.#namespace, keyOf(this.#fence), { ifMatch: this.token });
+    }
+
+    /* Reads the lock and the nearby part of its queue. Throws NotApplied if that is data. */
+    async #lookAtLock() {
+        const seen = await this.#look([this.#key, this.#fence, ...this.#hasQueue ? [this.#queue] : [],
+            ...this.#tickets(this.#ticket - LOCK_NEIGHBOURS, this.#ticket)]);
+        for (const [key, found] of seen) {
+            const text = found.text();
+            const isLock = key === this.#queue ? /^\d+$/.test(text) : !text || text.startsWith(LOCK_MARK);
+            if (!isLock || (found.ttl === null && key !== this.#fence))
+                throw errorOf({ type: 'not-a-lock', title: "The lock's name is in use",
+                    detail: `The key ${key} of namespace ${this.#namespace} has a value that is no lock.`,
+                    do: 'Give the lock a name that holds no data, such as "lock/NAME".',
+                }, 409, 'not-applied');
+        }
+        return seen;
+    }
+
+    async #look(keys, call) {
+        const lines = keys.map((key) => new Line('get', this.#namespace, keyOf(key), { level: 'strong' }));
+        const answers = await this.#send(lines, call), seen = new Map();
+        keys.forEach((key, place) => {
+            if (answers[place].status === 200)
+                seen.set(key, resultOfLine(lines[place], answers[place]));
+        });
+        return seen;
+    }
+
+    /* Sends a batch. An absent key and a false condition are no errors here. */
+    async #send(lines, call = this.#call('queue', this.#cluster.timeout)) {
+        const answers = await this.#client.batch(lines, call);
+        for (const { problem, status } of answers)
+            if (problem && !['key-not-found', 'precondition-failed'].includes(slugOf(problem)))
+                throw errorOf(problem, status, 'not-applied');
+        return answers;
+    }
+
+    #call(lane, timeout, options) {
+        return Object.assign(new Call(options, ['idempotencyKey'], timeout), { lane });
     }
 }
 
@@ -1186,7 +1543,7 @@ export class Quorate {
         for (let request = first; ;) {
             call.restart();
             const answer = await this.#read(request, call);
-            const page = jsonOf(answer);
+            const page = pageOf(answer);
             yield { request, answer, page };
             if (page[cursor] === null)
                 return;
@@ -1269,7 +1626,7 @@ export class Quorate {
         for (let wait = 0; ;) {
             const answer = await this.#read(
                 { method: 'GET', path, query: { ...query, since }, isTimed: true, wait }, call);
-            const { changes, position, complete } = jsonOf(answer);
+            const { changes, position, complete } = pageOf(answer);
             since = position;
             if (mustList) {
                 mustList = false;
@@ -1337,7 +1694,7 @@ export class Quorate {
         const version = BigInt(`0x${entry.slice(0, 32)}`);
         const beside = (by) => (version + by).toString(16).padStart(32, '0');
         const query = { after: beside(-1n), before: beside(1n), values: 'bytes' };
-        const row = found ?? jsonOf(await this.#read({ ...request, query }, call)).entries
+        const row = found ?? pageOf(await this.#read({ ...request, query }, call)).entries
             .find(({ id }) => id === entry);
         return row ? this.#entry(request, row, undefined, call) : null;
     }
@@ -1387,7 +1744,7 @@ export class Quorate {
         if (names.length === 0)
             return { items: [] };
         const answer = await this.#read(request, call, names[0]);
-        return { items: jsonOf(answer).items, receipt: answer.receipt };
+        return { items: pageOf(answer).items, receipt: answer.receipt };
     }
 
     async deleteCounter(namespace, name, options) {
@@ -1563,12 +1920,15 @@ export class Quorate {
     // Batches
 
     async batch(lines, options) {
-        const call = this.#begin(options, ['timeout']);
+        return this.#batch(lines, this.#begin(options, ['timeout']));
+    }
+
+    async #batch(lines, call) {
         const all = Array.from(several('lines', lines), (one) => new SentLine(MEMBERS.get(one) ?? one));
         call.check();
         call.isKeyGiven = all.some((line) => line.isKeyGiven);
         await this.#chooseKeys(all, call).catch((error) => Promise.reject(call.verdict(error)));
-        await this.#underWay(null, call, async () => {
+        await this.#underWay(all, call, async () => {
             await this.#settleLines(all, all, call);
             const refused = all.filter((line) =>
                 !line.doubt && OUTDATED.has(slugOf(line.answer.problem)));
@@ -1578,6 +1938,11 @@ export class Quorate {
                 const changed = await this.#chooseKeys(refused, call).catch(() => []);
                 await this.#settleLines(all, inOrder(all, changed), call);
             }
+        }).catch((error) => {
+            // A batch that never got its turn has failed like one that could not be sent.
+            if (error?.slug !== 'too-many-calls' && error !== call.options.signal?.reason)
+                throw error;
+            all.forEach((line) => line.take(answerOfFailure(error, call), false));
         });
         return told(all.map((line) => line.answer), call);
     }
@@ -1613,7 +1978,7 @@ export class Quorate {
             const delay = pause + 1000 * open.reduce((least, { answer }) =>
                 Math.min(least, Number(answer['retry-after']) || 0), Infinity);
             if (open.length === 0 || !call.hasTimeAfter(delay) ||
-                await call.sleep(delay).catch(() => true))
+                !await this.#cluster.turns.pause(call, delay).catch(() => false))
                 return;
         }
     }
@@ -1626,8 +1991,10 @@ export class Quorate {
         const session = this.#session;
         let answers, token, isBound;
         try {
-            await session.join(lines[0].namespace, lines[0].key, lines, call);
-            ({ token, isBound } = await session.tokenForLines(lines, call));
+            if (!call.lane) { // the session need not know of a lock's queue
+                await session.join(lines[0].namespace, lines[0].key, lines, call);
+                ({ token, isBound } = await session.tokenForLines(lines, call));
+            }
             const prefer = session.isPassive && lines.some((line) => line.isWrite) ? PASSIVE : undefined;
             const body = lines.map((line) =>
                 `${JSON.stringify({ 'session-token': token, prefer, ...line.members })}\n`).join('');
@@ -1636,14 +2003,7 @@ export class Quorate {
                 headers: { 'Content-Type': 'application/x-ndjson' }, body, hasKeys }, call),
             lines.length);
         } catch (thrown) {
-            const error = thrown === call.options.signal?.reason ?
-                recast(cancelled(thrown), 'not-applied') : thrown;
-            if (!(error instanceof QuorateError))
-                throw error;
-            const problem = { type: `/problems/${error.slug}`, title: error.title,
-                detail: error.detail, do: error.remedy };
-            answers = lines.map(() => ({ status: error.status, outcome: error.outcome, problem,
-                ...(error.retryAfter && { 'retry-after': String(error.retryAfter / 1000) }) }));
+            answers = lines.map(() => answerOfFailure(thrown, call));
         }
         session.learnFromLines(lines, answers, [token], isBound, call);
         const again = lines.filter((line, place) => line.take(answers[place], call.doubt !== null));
@@ -1661,14 +2021,15 @@ export class Quorate {
     }
 
     async transaction(lines, options) {
-        const call = this.#begin(options, ['timeout', 'idempotencyKey']);
-        const given = [];
-        for (const line of several('lines', lines))
-            if (given.push(line) > TRANSACTION_LINES)
-                break; // one line beyond the limit is enough to make the proxy refuse it
-        const ready = given.map((line) => packed(MEMBERS.get(line) ?? line));
+        return this.#transact(lines, this.#begin(options, ['timeout', 'idempotencyKey']));
+    }
+
+    async #transact(lines, call) {
+        const given = linesOfTransaction(lines);
+        const parts = given.map((line) => new SentLine(MEMBERS.get(line) ?? line));
+        const ready = parts.map((part) => part.members);
         const request = { method: 'POST', path: '/v1/batch', query: { atomic: 1 }, isTimed: true,
-            isWrite: ready.some((line) => line.op !== 'get'),
+            isWrite: ready.some((line) => line.op !== 'get'), lines: parts,
             joins: ready[0]?.ns ? [String(ready[0].ns), ready[0].key ?? '-'] : null,
             headers: { 'Content-Type': 'application/x-ndjson' },
             body: ready.map((line) => `${JSON.stringify(line)}\n`).join('') };
@@ -1699,31 +2060,21 @@ export class Quorate {
             optionsOf(options, ['ttl', 'wait', 'signal']);
         need('wait', wait, typeof wait === 'number' && wait >= 0, '0 or more milliseconds');
         need('the work', work, typeof work === 'function', 'a function');
-        const read = about('GET', 'kv', namespace, key, { level: 'strong' });
-        const lease = new Lease(this, namespace, key, ttl, this.#cluster.timeout);
-        for (const end = performance.now() + wait; !lease.token;) {
-            await lease.acquire(signal).catch((error) => {
-                if (!(error instanceof ConditionFailed) || performance.now() >= end)
-                    throw error;
-                return this.#watchHolder(read, end, signal).catch(unlessNotFound(null));
-            });
-        }
+        const caller = this.#begin({ signal }, []);
+        const lease = new Lease(this.#cluster, namespace, key, ttl, {
+            batch: (lines, call) => this.#batch(lines, call),
+            transact: (lines, call) => this.#transact(lines, call),
+            hasChanged: (read, tag, time, call) => this.#hasChanged(read, tag, time, call) });
+        caller.check();
         try {
-            lease.renew();
+            await caller.waitFor(lease.take(wait));
             return await work({ token: lease.token, lost: lease.lost.signal,
                 transaction: (lines, given) => lease.transaction(lines, given) });
         } finally {
-            await lease.release();
-        }
-    }
-
-    /* Throws NotFound as soon as the lock is free. */
-    async #watchHolder(read, end, signal) {
-        for (let left; (left = end - performance.now()) > 0;) {
-            const call = this.#begin({ signal }, []), held = valueOf(await this.#read(read, call));
-            const wait = Math.min(left, held.ttl ?? left, 1000 * WAIT_SECONDS);
-            call.restart(wait);
-            await this.#hasChanged(read, held.etag, wait / 1000, call);
+            const ended = lease.end();
+            // A caller that is cancelled while it waits for the lock should not be held up.
+            if (lease.isHeld || !signal?.aborted)
+                await ended;
         }
     }
 
@@ -1734,6 +2085,7 @@ export class Quorate {
      *   joins      it takes session tokens too, and begins the session by reading [namespace, key]
      *   isForToken any answer that carries a session token counts as success
      *   names      are those in the body of a read of several
+     *   lines      are those of a transaction
      *   wait       how many seconds it waits for a change */
 
     #begin(options, names) {
@@ -1742,18 +2094,18 @@ export class Quorate {
 
     /* Runs a read, and reports its receipt. A read of a `key` joins the session first. */
     async #read(request, call, key) {
-        const answer = await this.#underWay(key && request, call, async () => {
+        const answer = await this.#underWay(request.lines ?? [request], call, async () => {
             if (key && this.#session.isJoinedBy(request))
                 await this.#session.join(request.namespace, key, [request], call);
             else
                 this.#session.activate([request]);
             return this.#run(request, call);
         }).catch((error) => {
-            call.tell(error instanceof QuorateError && error.receipt);
+            call.tell(error instanceof QuorateError ? error : null);
             throw error;
         });
         if (answer.status !== 304)
-            call.tell(answer.receipt);
+            call.tell(answer);
         return answer;
     }
 
@@ -1769,7 +2121,7 @@ export class Quorate {
                 await this.#session.join(request.namespace, key, [request], call);
             return this.#run(request, call);
         };
-        const answer = await this.#underWay(key && request, call, async () => {
+        const answer = await this.#underWay(request.lines ?? [request], call, async () => {
             // Without a key, an addition that the browser sends again would count twice.
             call.isKeyOptional = IS_BROWSER && isExact === false && !call.key && !request.ask.else;
             const hasKey = Boolean(call.key) || await needsKey();
@@ -1783,21 +2135,21 @@ export class Quorate {
             });
         }).catch((last) => {
             const error = call.verdict(last);
-            call.tell(error instanceof QuorateError && error.receipt);
+            call.tell(error instanceof QuorateError ? error : null);
             throw error;
         });
-        call.tell(answer.receipt);
+        call.tell(answer);
         return answer;
     }
 
-    /* Surrounds each read, write and batch. A `request` for a single key waits for its turn. In a
-     * user's session, the last of several parallel calls merges their tokens. */
-    async #underWay(request, call, work) {
-        const { turns } = this.#cluster, calls = call.isPatient ? null : this.#calls;
+    /* Surrounds each read, write and batch. All but a follower's wait for their turn. In a user's
+     * session, the last of several parallel calls merges their tokens. */
+    async #underWay(parts, call, work) {
+        const { turns } = this.#cluster, calls = call.isPatient || call.lane ? null : this.#calls;
         const { tokens } = this.#session;
         calls?.add(call);
         try {
-            if (request && !await turns.take(kindOf(request), call))
+            if (!call.isPatient && !await turns.take(kindOf(parts, call), call))
                 throw errorOf({ type: 'too-many-calls',
                     title: 'This client has too many calls under way',
                     detail: `${CALLS_MAX} are sent at a time, and the turn of this one did not come.`,
@@ -1938,7 +2290,7 @@ export class Quorate {
     /* Makes one attempt at the current proxy, and moves on to the next if it is in trouble. */
     async #try(request, call) {
         const tokens = call.tokens = await this.#session.tokensFor(request, call);
-        const id = REQUEST_ID + newKey().slice(16);
+        const id = REQUEST_ID + randomHex() + randomHex();
         const headers = { ...this.#cluster.headers, ...request.headers, 'Request-Id': id };
         if (tokens.length > 0)
             headers['Session-Token'] = tokens.join(', ');
@@ -1963,9 +2315,8 @@ export class Quorate {
         let error;
         try {
             this.#cluster.attempts++;
-            let answer = await this.#exchange(url + path,
-                { ...message, cache: 'no-store', redirect: 'manual' }, patience, call,
-                mayLeave ? url : null).finally(() => this.#cluster.attempts--);
+            let answer = await this.#exchange(url, path, message, patience, call, mayLeave)
+                .finally(() => this.#cluster.attempts--);
             // A load balancer may replace the id, so only one from this library shows a mix-up.
             const itsId = answer.headers.get('Request-Id');
             if (itsId !== id && itsId?.startsWith(REQUEST_ID))
@@ -1988,15 +2339,15 @@ export class Quorate {
         }
         if (PASSING.has(error.status) && error.status !== 429) {
             call.route = [...others, place];
-            if (error.status === 0 || error.slug === 'http-error')
+            if (['unreachable', 'not-trusted', 'http-error'].includes(error.slug))
                 this.#cluster.noteAbsence(place, call.route[0]);
         }
         throw error;
     }
 
     #isAlive(url) {
-        return this.#exchange(`${url}/livez`, { cache: 'no-store', redirect: 'manual' }, PROBE_TIMEOUT,
-            new Call({}, [], PROBE_TIMEOUT), null).then(({ status }) => status === 200, () => false);
+        return this.#exchange(url, '/livez', { method: 'GET' }, PROBE_TIMEOUT,
+            new Call({}, [], PROBE_TIMEOUT), false).then(({ status }) => status === 200, () => false);
     }
 
     /* Returns a recent request for /livez, which a proxy answers at once however slow the cluster
@@ -2023,47 +2374,113 @@ export class Quorate {
                 .some((probe) => probe.isAlive && probe.began >= overdue);
     }
 
-    /* Sends a request and reads the answer. It gives up if nothing arrives for `patience`, or if
-     * the proxy at `watched`, which may be null, falls silent. */
-    async #exchange(target, options, patience, call, watched) {
-        const controller = new AbortController();
-        let forget = () => {}, nextLook;
-        const look = () => {
-            if (this.#isSilent(watched)) {
-                call.departures++;
-                controller.abort(new Error('it has fallen silent'));
-            } else {
-                nextLook = setTimeout(look, LOOK);
-            }
-        };
-        const waitOn = () => {
-            clearTimeout(nextLook);
-            if (watched)
-                nextLook = setTimeout(look, QUIET);
-            forget();
-            forget = call.watch(Math.min(patience, call.left()),
-                () => controller.abort(new Error('it did not answer in time')));
-        };
-        try {
-            waitOn();
-            const response = await this.#cluster.fetch(target, { ...options, signal: controller.signal });
-            const body = await bodyOf(response, waitOn);
-            // Without TLS, Chromium mistakes a closed connection for the end of the headers.
-            if (IS_BROWSER && target.startsWith('http:') && response.ok && body.length === 0 &&
-                response.status !== 204 && !response.headers.has('Content-Length'))
-                throw new Error('the answer ends within its head');
-            // Browsers do not tell the status of a redirect.
-            const status = response.type === 'opaqueredirect' ? 300 : response.status;
-            return { status, headers: response.headers, body,
-                receipt: receiptOf(response.headers.get('Consistency-Receipt')) };
-        } catch (error) {
-            controller.abort();
-            throw error;
-        } finally {
-            clearTimeout(nextLook);
-            forget();
-        }
+    /* Sends a request and reads the answer. It gives up if nothing arrives for `patience`, and with
+     * `mayLeave` also if the proxy falls silent. */
+    #exchange(url, path, message, patience, call, mayLeave) {
+        return new Promise((resolve, reject) => {
+            const { signal } = call.options, pieces = [];
+            let heard = performance.now(), length = 0, isOver = false, timer, head, abort;
+            const end = (error) => {
+                if (isOver)
+                    return;
+                isOver = true;
+                clearTimeout(timer);
+                signal?.removeEventListener('abort', cancel);
+                if (!error)
+                    return resolve(new Answer(head.status, head.headers, joined(pieces, length)));
+                reject(error);
+                abort?.(error);
+            };
+            const cancel = () => end(new Error('it was cancelled'));
+            // One timer serves both limits. Whatever arrives only moves `heard`.
+            const look = () => {
+                const quiet = performance.now() - heard, left = Math.min(patience - quiet, call.left());
+                if (left <= 0)
+                    return end(new Error('it did not answer in time'));
+                if (mayLeave && quiet >= QUIET && this.#isSilent(url)) {
+                    call.departures++;
+                    return end(new Error('it has fallen silent'));
+                }
+                const pause = mayLeave ? Math.max(QUIET - quiet, LOOK) : TIMER_MAX;
+                timer = setTimeout(look, Math.ceil(Math.min(left, pause)));
+            };
+            signal?.addEventListener('abort', cancel);
+            look();
+            abort = isOver ? null : this.#cluster.send(url, path, message, {
+                onHead(status, headers) {
+                    head = { status, headers };
+                    heard = performance.now();
+                },
+                onPiece(piece) {
+                    pieces.push(piece);
+                    heard = performance.now();
+                    if ((length += piece.length) > ANSWER_MAX)
+                        end(new Error(`the answer has more than ${ANSWER_MAX} bytes`));
+                },
+                onEnd: end,
+            });
+        });
     }
+}
+
+// Two ways to send a request. Each reports to a listener, and returns a function that aborts it.
+
+function sendByFetch(fetch, target, message, listener) {
+    const controller = new AbortController();
+    const read = async () => {
+        const response = await fetch(target,
+            { ...message, cache: 'no-store', redirect: 'manual', signal: controller.signal });
+        // Browsers do not tell the status of a redirect.
+        listener.onHead(response.type === 'opaqueredirect' ? 300 : response.status, response.headers);
+        const reader = response.body?.getReader?.();
+        let isEmpty = true;
+        if (!reader)
+            listener.onPiece(new Uint8Array(await response.arrayBuffer()));
+        for (let step; reader && !(step = await reader.read()).done; isEmpty = false)
+            listener.onPiece(step.value);
+        // Without TLS, Chromium mistakes a closed connection for the end of the headers.
+        if (IS_BROWSER && target.startsWith('http:') && response.ok && isEmpty &&
+            response.status !== 204 && !response.headers.has('Content-Length'))
+            throw new Error('the answer ends within its head');
+    };
+    read().then(() => listener.onEnd(), (error) => listener.onEnd(error ?? new Error('it failed')));
+    return (error) => controller.abort(error);
+}
+
+/* Hands the request to what fetch() would use. That keeps its connections, certificates, proxy
+ * settings and tracing, and saves the streams and objects that are most of its cost. */
+function dispatch(dispatcher, origin, path, { method, headers, body }, listener) {
+    let abort, reason;
+    const onConnect = (given) => {
+        abort = given;
+        if (reason)
+            abort(reason);
+    };
+    const onHead = (status, given) => {
+        const pairs = Array.isArray(given) ? given : Object.entries(given).flat(), fields = new Fields();
+        for (let place = 0; place < pairs.length; place += 2)
+            fields.set(pairs[place].toString('latin1').toLowerCase(), pairs[place + 1].toString('latin1'));
+        listener.onHead(status, fields);
+    };
+    const handler = UNDICI < 8 ? {
+        onConnect,
+        onHeaders: onHead,
+        onData: listener.onPiece,
+        onComplete: () => listener.onEnd(),
+        onError: listener.onEnd,
+    } : {
+        onRequestStart: (control) => onConnect((error) => control.abort(error)),
+        onResponseStart: (_, status, fields) => onHead(status, fields),
+        onResponseData: (_, piece) => listener.onPiece(piece),
+        onResponseEnd: () => listener.onEnd(),
+        onResponseError: (_, error) => listener.onEnd(error),
+    };
+    dispatcher.dispatch({ origin, path, method, body: body ?? null,
+        headers: { 'Accept-Encoding': 'identity', 'User-Agent': 'node', ...headers } }, handler);
+    return (error) => {
+        reason = error;
+        abort?.(error);
+    };
 }
 
 // Arguments
@@ -2091,8 +2508,13 @@ function optionsOf(options, names) {
     for (const name of Object.keys(options ?? {}))
         if (!names.includes(name) && options[name] !== undefined)
             throw new TypeError(`there is no option ${name} here, only ${names.join(', ')}`);
-    return Object.fromEntries(names.map((name) => [name, options?.[name] ?? null])
-        .filter(([, value]) => value !== null));
+    const given = {};
+    for (const name of options ? names : []) {
+        const value = options[name];
+        if (value !== undefined && value !== null)
+            given[name] = value;
+    }
+    return given;
 }
 
 function urlOf(given) {
@@ -2180,6 +2602,8 @@ function ttlOf(ttl) {
 function askOf(level, timeout) {
     if (level === undefined)
         return {};
+    if (LEVELS.includes(level))
+        return { level };
     const parts = matching('level', level, /^/, 'a text').split(';').map((part) => part.trim());
     const ask = LEVELS.includes(parts[0]) ? { level: parts.shift() } : {};
     for (const part of parts) {
@@ -2234,6 +2658,14 @@ function several(name, values) {
     return values;
 }
 
+function linesOfTransaction(lines) {
+    const given = [];
+    for (const line of several('lines', lines))
+        if (given.push(line) > TRANSACTION_LINES)
+            break; // one line beyond the limit is enough to make the proxy refuse it
+    return given;
+}
+
 function namesOf(name, values) {
     return Array.from(several(name, values),
         (one) => matching('a name', one, /./s, 'a text that is not empty'));
@@ -2251,7 +2683,7 @@ function isBytes(value) {
 function bytesOf(name, value) {
     if (typeof value === 'string') {
         need(name, value, !/\p{Surrogate}/u.test(value), 'text without half a character');
-        return new TextEncoder().encode(value);
+        return ENCODER.encode(value);
     }
     need(name, value, isBytes(value), 'a string or bytes');
     return (ArrayBuffer.isView(value) ?
@@ -2261,17 +2693,25 @@ function bytesOf(name, value) {
 
 /* Percent-encodes text or bytes for a path or a query. */
 function encode(value) {
-    const bytes = value instanceof Uint8Array ? value : new TextEncoder().encode(String(value));
+    if (typeof value !== 'object' && UNRESERVED.test(value))
+        return String(value);
+    const bytes = value instanceof Uint8Array ? value : ENCODER.encode(String(value));
     return binaryOf(bytes).replace(/[^\w.~-]/g, (sign) =>
         `%${sign.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`);
 }
 
 function binaryOf(bytes) {
-    return Array.from(bytes, (byte) => String.fromCharCode(byte)).join('');
+    let text = '';
+    for (let place = 0; place < bytes.length; place += PAGE) // a call takes only so many arguments
+        text += String.fromCharCode.apply(null, bytes.subarray(place, place + PAGE));
+    return text;
 }
 
 function bytesOfBase64(text) {
-    return Uint8Array.from(atob(text), (sign) => sign.charCodeAt(0));
+    const binary = atob(text), bytes = new Uint8Array(binary.length);
+    for (let place = 0; place < bytes.length; place++)
+        bytes[place] = binary.charCodeAt(place);
+    return bytes;
 }
 
 function pathOf(kind, namespace) {
@@ -2281,7 +2721,7 @@ function pathOf(kind, namespace) {
 
 /* Builds a request for one key, counter, timeline or set. `rest` ends the path. */
 function about(method, kind, namespace, key, ask, rest = '') {
-    const text = encode(bytesOf('the key', key));
+    const text = typeof key === 'string' && UNRESERVED.test(key) ? key : encode(bytesOf('the key', key));
     if (text === '')
         throw new TypeError('a key has at least one byte');
     if (DOTS.test(text))
@@ -2334,9 +2774,11 @@ function isProved(proof, answer) {
         receipt.version === proof.version || (receipt.version > proof.version && receipt.stable);
 }
 
-/* Requests of one kind need the same replies. */
-function kindOf({ namespace, isWrite, ask }) {
-    return [namespace, isWrite, ask.level, ask.else, ask.r, ask.w, ask.dw, ask.sloppy].join();
+/* Calls of one kind need the same replies. */
+function kindOf(parts, { lane }) {
+    const needs = parts.map(({ namespace, isWrite, ask }) =>
+        [namespace, isWrite, ask?.level, ask?.else, ask?.r, ask?.w, ask?.dw, ask?.sloppy].join());
+    return lane + (needs.length === 1 ? needs[0] : [...new Set(needs)].sort().join(' '));
 }
 
 /* Returns whether the session ignores this answer. It would otherwise depend on the one replica
@@ -2421,9 +2863,13 @@ function milliseconds(time) {
 /* The key has to be unique but not secret, so Math.random() will do in Node.js 18, which has no
  * global `crypto`. */
 function newKey() {
-    const parts = globalThis.crypto?.getRandomValues(new Uint32Array(4)) ??
-        Array.from({ length: 4 }, () => Math.floor(Math.random() * 2 ** 32));
-    return Array.from(parts, (part) => part.toString(16).padStart(8, '0')).join('');
+    return globalThis.crypto?.randomUUID?.().replaceAll('-', '') ??
+        Array.from(globalThis.crypto?.getRandomValues(new Uint32Array(4)) ?? Array(4),
+            (part) => randomHex(part)).join('');
+}
+
+function randomHex(bits = Math.floor(Math.random() * 2 ** 32)) {
+    return bits.toString(16).padStart(8, '0');
 }
 
 /* Returns the path and query for one attempt, and how long to wait for the proxy. Half of the time
@@ -2508,23 +2954,14 @@ function newestOf(tokens) {
     return tokens.reduce(([best], one) => [isNewer(one, best) ? one : best], tokens.slice(0, 1));
 }
 
-/* Reads the body, and calls `waitOn` before each piece to restart the timeout. */
-async function bodyOf(response, waitOn) {
-    const reader = response.body?.getReader?.();
-    waitOn();
-    if (!reader)
-        return new Uint8Array(await response.arrayBuffer());
-    const pieces = [];
-    let count = 0;
-    for (let step; !(step = await reader.read()).done; waitOn()) {
-        pieces.push([step.value, count]);
-        count += step.value.length;
-        if (count > ANSWER_MAX)
-            throw new Error(`the answer has more than ${ANSWER_MAX} bytes`);
+function joined(pieces, length) {
+    const whole = new Uint8Array(length);
+    let place = 0;
+    for (const piece of pieces) {
+        whole.set(piece, place);
+        place += piece.length;
     }
-    const body = new Uint8Array(count);
-    pieces.forEach(([piece, place]) => body.set(piece, place));
-    return body;
+    return whole;
 }
 
 /** Returns a bigint if a number's 53 bits cannot hold the counter's value.
@@ -2535,7 +2972,19 @@ function numberOf(text) {
 }
 
 function jsonOf(answer) {
-    return JSON.parse(new TextDecoder().decode(answer.body));
+    return JSON.parse(DECODER.decode(answer.body));
+}
+
+/* Returns a document with rows. Each row that expires gets the proxy's `lead` over this machine's
+ * clock, as far as the whole seconds of the header Date show one. */
+function pageOf(answer) {
+    const page = jsonOf(answer);
+    const rows = (page.keys ?? page.items ?? page.entries ?? page.changes ?? [])
+        .filter((row) => row.expires);
+    const ahead = rows.length > 0 ? Date.parse(answer.headers.get('Date')) - Date.now() : NaN;
+    for (const row of Number.isNaN(ahead) ? [] : rows)
+        row.lead = Math.min(Math.max(0, ahead), ahead + 1000);
+    return page;
 }
 
 function receiptOf(text) {
@@ -2557,10 +3006,10 @@ function etagOfRead(answer) {
 }
 
 function valueOf(answer, etag = etagOfRead(answer)) {
-    const { body, headers, receipt } = answer;
+    const { body, headers } = answer;
     const ttl = headers.get('Quorate-Ttl');
     return new Value(body, etag, headers.get('Content-Type'),
-        ttl === null ? null : Math.max(1000 * Number(ttl), 1), receipt);
+        ttl === null ? null : Math.max(1000 * Number(ttl), 1), answer);
 }
 
 /* Returns the value in a listing's row, or null if it was too large to be included. */
@@ -2568,8 +3017,9 @@ function valueOfRow(row, etag, receipt) {
     if (!row.encoding)
         return null;
     const bytes = row.encoding === 'base64' ? bytesOfBase64(row.value) :
-        new TextEncoder().encode(row.value);
-    const ttl = row.expires ? Math.max(Date.parse(row.expires) - Date.now(), 1) : null;
+        ENCODER.encode(row.value);
+    const ttl = row.expires ? Math.max(Date.parse(row.expires) - Date.now() - (row.lead ?? 0), 1) :
+        null;
     return new Value(bytes, etag, row['content-type'] ?? null, ttl, receipt);
 }
 
@@ -2597,17 +3047,26 @@ function parseWithSum(text) {
 }
 
 function linesOf(answer, count) {
-    return new TextDecoder().decode(answer.body).split('\n').slice(0, count).map(parseWithSum);
+    return DECODER.decode(answer.body).split('\n').slice(0, count).map(parseWithSum);
 }
 
 /* Returns the answer that a line would have had as a request of its own. */
 function answerOfLine({ status, value, base64, document, problem, ...members }) {
     const body = base64 ? bytesOfBase64(base64) :
-        new TextEncoder().encode(value ?? JSON.stringify(document ?? problem));
-    const headers = new Map(Object.entries({ ...members, 'request-id': '' }));
-    return { status, body, receipt: receiptOf(members['consistency-receipt']), headers: {
-        get: (name) => headers.get(name.toLowerCase()) ?? null,
-        has: (name) => headers.has(name.toLowerCase()) } };
+        ENCODER.encode(value ?? JSON.stringify(document ?? problem));
+    return new Answer(status, new Fields(Object.entries({ ...members, 'request-id': '' })), body);
+}
+
+/* Returns what a line gets if its whole batch has failed. */
+function answerOfFailure(thrown, call) {
+    const error = thrown === call.options.signal?.reason ?
+        recast(cancelled(thrown), 'not-applied') : thrown;
+    if (!(error instanceof QuorateError))
+        throw error;
+    const problem = { type: `/problems/${error.slug}`, title: error.title, detail: error.detail,
+        do: error.remedy };
+    return { status: error.status, outcome: error.outcome, problem,
+        ...(error.retryAfter && { 'retry-after': String(error.retryAfter / 1000) }) };
 }
 
 function resultOfLine(line, answer) {
@@ -2629,7 +3088,8 @@ function tookEffectEarlier(refusal, fail) {
 }
 
 function told(answers, call) {
-    answers.forEach((answer) => call.tell(receiptOf(answer['consistency-receipt'])));
+    for (const answer of call.options.onReceipt ? answers : [])
+        call.tell({ receipt: receiptOf(answer['consistency-receipt']) });
     return answers;
 }
 
@@ -2712,6 +3172,11 @@ function unreachable(url, request, cause) {
             do: "Name the file of the authority's certificate in the environment variable " +
                 "NODE_EXTRA_CA_CERTS, and use a host name that the proxy's certificate has.",
             detail }, 0, 'not-applied', { cause });
+    if (NO_DESCRIPTOR.has(code))
+        return errorOf({ type: 'too-many-files', title: 'This program cannot open a connection',
+            detail: `It has run out of file descriptors: ${inner.message}.`,
+            do: 'Share one client, make fewer calls at once, or raise the limit (ulimit -n).',
+        }, 0, 'not-applied', { cause });
     const isSent = !NOT_CONNECTED.has(code) || ['read', 'write'].includes(inner.syscall);
     return errorOf({ type: 'unreachable', title: 'No proxy answers', detail,
         do: 'Make sure that a proxy runs there and that this machine reaches it, or give the ' +
@@ -2726,7 +3191,7 @@ function failureOf(request, answer) {
         detail: `The answer to ${request.method} ${request.path} is not from a proxy of Quorate.`,
         do: 'Correct the URL of the proxy, or look at the server in front of it.' };
     try {
-        const sent = parseWithSum(new TextDecoder().decode(answer.body));
+        const sent = parseWithSum(DECODER.decode(answer.body));
         if (sent.type.startsWith('/problems/') && sent.title)
             problem = sent;
     } catch {

@@ -23,8 +23,11 @@ import base64
 import collections
 import concurrent.futures
 import contextlib
+import contextvars
 import dataclasses
 import datetime
+import email.utils
+import errno
 import functools
 import http.client
 import io
@@ -34,7 +37,7 @@ import numbers
 import os
 import random
 import re
-import selectors
+import select
 import socket
 import ssl
 import sys
@@ -43,12 +46,13 @@ import time
 import urllib.parse
 import uuid
 import weakref
-from email.message import Message
 from typing import (TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, Deque, Dict,
                     Generator, Iterable, Iterator, List, Mapping, Optional, Sequence, Set, Tuple,
                     Type, TypeVar, Union)
 
 if TYPE_CHECKING:
+    import asyncio
+
     from typing_extensions import Concatenate, ParamSpec
     _P = ParamSpec("_P")
 
@@ -69,6 +73,7 @@ QUIET_SECONDS = 0.35
 LOOK_SECONDS = 0.05  # how often a request that waits looks at the result of that
 WAIT_SECONDS = 50  # this is below the usual idle timeout of load balancers
 STOP_SECONDS = 0.2  # how often a follower that waits checks whether it was closed
+SLEEP_SECONDS = 3600.0  # longer waits are split, since the system's timers have limits
 PAUSE_MIN, PAUSE_MAX = 0.05, 1.0  # seconds between attempts, in addition to any Retry-After
 # After a conflict, update() waits up to this many seconds; the limit doubles with each one.
 CONFLICT_MIN, CONFLICT_MAX = 0.005, 0.2
@@ -84,6 +89,9 @@ PASSIVE_MAX = 4096  # passive writes that a client keeps track of one by one
 REPEAT_BYTES, REPEAT_SECONDS = 2048, 300.0
 AHEAD_SECONDS = 600  # no genuine token is this far ahead of the clock
 LOCK_SECONDS = 10.0
+LOCK_MARK = b"quorate-lock "  # the value of a lock's key is this and its holder's random name
+LOCK_KEY_BYTES = 4000  # a lock with a longer name has no room for the names of its queue
+LOCK_NEIGHBOURS = 8  # a waiter looks at this many tickets before its own
 ANSWER_MAX = 256 * 1024 * 1024  # bytes
 NAMESPACES_SECONDS = 300.0  # the namespaces' kinds and default levels are cached this long
 # These refusals may mean that the namespace was changed or removed, so the client asks sooner.
@@ -96,6 +104,9 @@ BATCH_LINES, BATCH_BYTES = 256, 4 * 1024 * 1024  # the limits of one batch reque
 TRANSACTION_LINES = 16
 ELEMENTS_MAX, ELEMENT_BYTES = 256, 1024  # elements in one request, and bytes in one element
 PIECE = 65536
+# Most answers begin like this. http.client reads all others, such as those with a folded header.
+PLAIN_HEAD = re.compile(r"HTTP/1\.1 [2-5][0-9]{2} [ -~]*(?:\r\n[A-Za-z0-9-]+: [!-~][ -~]*){1,99}")
+UNRESERVED = re.compile("[A-Za-z0-9_.~-]*")  # a URL can have such a text as it is
 
 LEVELS = ("eventual", "session", "bounded", "quorum", "strong", "all")  # the weakest first
 BLIND_LEVELS = {"eventual", "session"}
@@ -107,6 +118,7 @@ PARAMETERS = {"r": "=[1-9][0-9]{0,2}", "w": "=[1-9][0-9]{0,2}", "dw": "=[0-9]{1,
               "else": f"=({'|'.join(LEVELS)})", "sloppy": r"(=\??[01])?",
               "within": "=.+", "timeout": "=.+", "max-stale": "=.+",
               "not-before": "=.+", "not-after": "=.+"}
+REPLIES = ("level", "else", "r", "w", "dw", "sloppy")  # these say which replies a request needs
 
 # A retry may get past these statuses. 0 means that no proxy answered.
 PASSING = {0, 429, 500, 502, 503, 504}
@@ -128,6 +140,7 @@ ON_KEYS = {"get", "counter", "put", "delete", "patch", "add"}
 # These members make two appends or additions the same write.
 REPEATED = {"op", "by", "value", "base64", "content-type", "ttl", "expires", "id"}
 PASSIVE = "session=passive"  # with this preference, a token records a write without delaying it
+JSON = json.JSONEncoder(allow_nan=False, ensure_ascii=False)
 PATCH_TYPE = {"Content-Type": "application/merge-patch+json"}
 OWN_HEADERS = ("host|connection|content-.*|.*-encoding|if-.*|consistency|idempotency-key|prefer|"
                "request-id|session-token")
@@ -145,7 +158,7 @@ class QuorateError(Exception):
 
     slug         the kind of problem, such as "quorum-unavailable"; every proxy explains it at
                  /problems/SLUG. The client's own are "unreachable", "not-trusted", "lock-lost",
-                 and "http-error" for the answer of another server
+                 "not-a-lock", "too-many-files", and "http-error" for the answer of another server
     status       the HTTP status, or 0 if no proxy has answered
     outcome      "not-applied", "unknown", or "applied" if only the level was not reached
     detail       what was wrong with this request
@@ -249,17 +262,11 @@ class Receipt:
     @classmethod
     def parse(cls, text: str) -> Receipt:
         """Parses the header, or the member "consistency-receipt" of a line's answer."""
-        members: Dict[str, Any] = {}
-        for name, value in re.findall(r'([a-z]+)(?:=(\([^)]*\)|[^,]*))?', text):
-            if value.startswith("("):
-                members[name] = tuple(re.findall(r'"([^"]*)"', value))
-            elif value in ("", "?0", "?1"):
-                members[name] = value != "?0"
-            else:
-                members[name] = int(value) if value.isdigit() else value.strip('"')
-        if "bound" in members:
-            members["bound"] /= 1000
-        return cls(**{name: members[name] for name in members if name in cls.__annotations__})
+        # Receipts mostly differ only in their version, so the rest is parsed once.
+        before, _, rest = text.partition(', version="')
+        version, _, after = rest.partition('"')
+        members = _members_of_receipt(before + after)
+        return _made(cls, {**members, "version": version} if rest else members)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -385,7 +392,7 @@ class Follower(Generator[_T, None, None]):
     """An iterator over changes, for both `for` and `async for`. close() ends the loop, also from
     another thread, and so does cancelling the task of an `async for`."""
 
-    def __init__(self, changes: Generator[_T, None, None], stop: threading.Event) -> None:
+    def __init__(self, changes: Generator[_T, None, None], stop: _Flag) -> None:
         self._changes, self._stop = changes, stop
 
     def send(self, value: None) -> _T:
@@ -402,6 +409,9 @@ class Follower(Generator[_T, None, None]):
     def close(self) -> None:
         self._stop.set()
 
+    async def aclose(self) -> None:
+        self.close()
+
     async def __aiter__(self) -> AsyncIterator[_T]:
         import asyncio  # imported late, because it is slow to load and rarely needed
         try:
@@ -416,32 +426,44 @@ class Follower(Generator[_T, None, None]):
 
 
 class _Stopped(Exception):
-    """The follower was closed."""
+    """The follower was closed, or the caller no longer waits for the lock."""
 
 
 class _NotSent(Exception):
     """No connection could be made, so the request was not sent. The cause is an OSError."""
 
 
-@dataclasses.dataclass(frozen=True)
 class _Answer:
-    status: int
-    headers: Message
-    body: bytes
-    receipt: Optional[Receipt]
+    """The names of its `headers` are in lower case."""
+
+    def __init__(self, status: int, headers: Dict[str, str], body: bytes) -> None:
+        self.status, self.headers, self.body = status, headers, body
+        self.receipt = _receipt(headers.get("consistency-receipt"))
 
     def json(self) -> Any:
-        return json.loads(self.body)
+        return json.loads(self.body.decode())
+
+    def page(self) -> Dict[str, Any]:
+        """Returns a document with rows. Each row that expires gets the proxy's `lead` in seconds
+        over this machine's clock, as far as the whole seconds of the header Date show one."""
+        page: Dict[str, Any] = self.json()
+        if b'"expires"' in self.body and (date := email.utils.parsedate_tz(
+                self.headers.get("date", ""))):
+            ahead = email.utils.mktime_tz(date) - time.time()
+            for name in "keys", "items", "entries", "changes":
+                for row in page.get(name, ()):
+                    row["lead"] = min(max(0, ahead), ahead + 1)
+        return page
 
 
-@dataclasses.dataclass(frozen=True)
+@dataclasses.dataclass
 class _Request:
     """An HTTP request. `namespace` is set if it takes a level and session tokens, and `is_timed` if
     it has no namespace but takes a timeout. It waits up to `wait` seconds for a change. With
     `is_for_token`, any answer that carries a session token counts as success. An atomic batch
     has no namespace, but takes tokens: it `joins` the session by reading this namespace and key.
     `has_keys` marks a batch in which every write has its own Idempotency-Key. `names` are those in
-    the body of a read of several."""
+    the body of a read of several, and `lines` those of a transaction."""
 
     method: str
     path: str
@@ -457,6 +479,7 @@ class _Request:
     has_keys: bool = False
     joins: Optional[Tuple[str, object]] = None
     names: Optional[List[str]] = None
+    lines: Sequence[_Part] = ()
 
     def records(self) -> Optional[List[_Name]]:
         """Returns what the request is about, or None if that is all the keys with its prefix."""
@@ -493,32 +516,59 @@ class _Request:
             query["timeout"] = str(min(limit, int(self.ask.get("timeout", DURATIONS["timeout"]))))
         if self.wait:
             query["wait"] = f"{_milliseconds(self.wait)}ms" if self.wait % 1 else f"{self.wait:g}s"
-        text = urllib.parse.urlencode(query)
+        text = "&".join([f"{name}={_quoted(value)}" for name, value in query.items()])
         return f"{self.path}?{text}" if text else self.path, within + more + self.wait
+
+
+class _Flag:
+    """An event for both threads and tasks, which wait by adding to its `wakers`. Unlike a
+    threading.Event, it has no lock that a KeyboardInterrupt could leave taken."""
+
+    def __init__(self) -> None:
+        self._is_set = False
+        self.wakers: Set[Callable[[], object]] = set()
+
+    def is_set(self) -> bool:
+        return self._is_set
+
+    def set(self) -> None:
+        self._is_set = True
+        for wake in self.wakers.copy():
+            with contextlib.suppress(RuntimeError):  # it is awake, or its event loop has ended
+                wake()
+
+    def wait_until(self, end: float = float("inf")) -> bool:
+        """Returns whether it was set before that time of the monotonic clock."""
+        while not self.is_set() and (left := end - time.monotonic()) > 0:
+            _waits().sleep(min(left, SLEEP_SECONDS), self)
+        return self.is_set()
 
 
 class _ThreadWaits:
     """All the ways in which a call waits. These block its thread."""
 
-    def sleep(self, seconds: float, stop: Optional[threading.Event]) -> bool:
+    def sleep(self, seconds: float, stop: Optional[_Flag]) -> bool:
         """Returns whether `stop` was set."""
-        if stop:
-            return stop.wait(seconds)
-        time.sleep(seconds)
-        return False
+        if not stop:
+            time.sleep(seconds)
+            return False
+        gate = threading.Lock()
+        gate.acquire()
+        stop.wakers.add(gate.release)
+        try:
+            return stop.is_set() or gate.acquire(timeout=max(seconds, 0))
+        finally:
+            stop.wakers.discard(gate.release)
 
     def for_future(self, future: concurrent.futures.Future[Any], seconds: float) -> bool:
         return bool(concurrent.futures.wait([future], seconds).done)
 
     def for_socket(self, sock: socket.socket, is_write: bool, seconds: float) -> bool:
-        # Unlike the default, poll() needs no file descriptor of its own.
-        with getattr(selectors, "PollSelector", selectors.DefaultSelector)() as selector:
-            selector.register(sock, selectors.EVENT_WRITE if is_write else selectors.EVENT_READ)
-            return bool(selector.select(seconds))
-
-    def turns(self, kind: object) -> Any:
-        """Threads need no turns, since their number limits the connections."""
-        return None
+        if not hasattr(select, "poll"):  # Windows lacks it, and select() fails with many open files
+            return any(select.select([sock] * (not is_write), [sock] * is_write, [sock], seconds))
+        poll = select.poll()
+        poll.register(sock, select.POLLOUT if is_write else select.POLLIN)
+        return bool(poll.poll(1000 * min(seconds, SLEEP_SECONDS)))
 
 
 class _TaskWaits(_ThreadWaits):
@@ -531,14 +581,18 @@ class _TaskWaits(_ThreadWaits):
         result: _T = sys.modules["greenlet"].getcurrent().parent.switch(awaitable)
         return result
 
-    def sleep(self, seconds: float, stop: Optional[threading.Event]) -> bool:
+    def sleep(self, seconds: float, stop: Optional[_Flag]) -> bool:
         import asyncio
-        end = time.monotonic() + seconds
-        while not (stop and stop.is_set()):
-            if (left := end - time.monotonic()) <= 0:
-                return False
-            self.result_of(asyncio.sleep(min(left, STOP_SECONDS) if stop else left))
-        return True
+        loop, stop = asyncio.get_running_loop(), stop or _Flag()
+        ready: asyncio.Future[bool] = loop.create_future()
+        wake = functools.partial(loop.call_soon_threadsafe, _settle, ready, True)
+        stop.wakers.add(wake)
+        timer = loop.call_later(seconds, _settle, ready, False)
+        try:
+            return stop.is_set() or self.result_of(ready)
+        finally:
+            timer.cancel()
+            stop.wakers.discard(wake)
 
     def for_future(self, future: concurrent.futures.Future[Any], seconds: float) -> bool:
         import asyncio
@@ -552,28 +606,26 @@ class _TaskWaits(_ThreadWaits):
         import asyncio
         loop = asyncio.get_running_loop()
         ready: asyncio.Future[bool] = loop.create_future()
-
-        def settle(is_ready: bool) -> None:
-            if not ready.done():
-                ready.set_result(is_ready)
-        (loop.add_writer if is_write else loop.add_reader)(sock.fileno(), settle, True)
-        timer = loop.call_later(seconds, settle, False)
+        (loop.add_writer if is_write else loop.add_reader)(sock.fileno(), _settle, ready, True)
+        timer = loop.call_later(seconds, _settle, ready, False)
         try:
             return self.result_of(ready)
         finally:
             timer.cancel()
             (loop.remove_writer if is_write else loop.remove_reader)(sock.fileno())
 
-    def turns(self, kind: object) -> Any:
+    @classmethod
+    def turns(cls, kind: object) -> Any:
         import asyncio
-        return self._semaphores.setdefault((asyncio.get_running_loop(), kind),
-                                           asyncio.Semaphore(CALLS_MAX))
+        key = (asyncio.get_running_loop(), kind)
+        return cls._semaphores.get(key) or \
+            cls._semaphores.setdefault(key, asyncio.Semaphore(CALLS_MAX))
 
     @classmethod
     def acquire(cls, turns: Any, seconds: float) -> bool:
-        import asyncio
         if not turns.locked():
-            return bool(cls.result_of(turns.acquire()))
+            return next(turns.acquire().__await__(), True) is True  # it ends without waiting
+        import asyncio
         # Before Python 3.12, wait_for() can swallow a cancellation.
         turn = asyncio.ensure_future(turns.acquire())
         try:
@@ -585,9 +637,17 @@ class _TaskWaits(_ThreadWaits):
         return not turn.cancel()
 
 
+def _settle(future: Any, result: bool) -> None:
+    if not future.done():
+        future.set_result(result)
+
+
+_THREAD_WAITS, _TASK_WAITS = _ThreadWaits(), _TaskWaits()
+
+
 def _waits() -> _ThreadWaits:
     current = getattr(sys.modules.get("greenlet"), "getcurrent", None)
-    return _TaskWaits() if current and hasattr(current(), "is_quorate_call") else _ThreadWaits()
+    return _TASK_WAITS if current and hasattr(current(), "is_quorate_call") else _THREAD_WAITS
 
 
 async def _in_task(function: Callable[[], _T]) -> _T:
@@ -611,7 +671,10 @@ async def _in_task(function: Callable[[], _T]) -> _T:
 class _Call:
     """The state that all requests of one call share.
 
-    stop     set to close a follower; a call that has this event retries without a time limit
+    stop     is set to end the call of a follower, or the wait for a lock; may be None
+    is_patient  it retries without a time limit, as a follower does
+    lane     for a lock's own call, what it does; calls take turns only within their lane
+    headers  replaces the client's function for further headers; may be None
     key      the Idempotency-Key of its write
     is_key_given  the caller has chosen it, and may have sent the write before
     is_once  the write must not be sent again if an attempt may have taken effect
@@ -629,7 +692,9 @@ class _Call:
         if on_receipt is not None and not callable(on_receipt):
             raise TypeError(f"on_receipt is {_shown(on_receipt)}, it should be a function")
         self.timeout, self._on_receipt = timeout, on_receipt
-        self.stop: Optional[threading.Event] = None
+        self.stop: Optional[_Flag] = None
+        self.is_patient, self.lane = False, ""
+        self.headers: Optional[Callable[[], Dict[str, str]]] = None
         self.key = None if key is None else _idempotency_key(key)
         self.is_key_given, self.is_once = key is not None, False
         self.doubt: Optional[QuorateError] = None
@@ -650,7 +715,7 @@ class _Call:
         return self.end - time.monotonic()
 
     def has_time_after(self, pause: float) -> bool:
-        return bool(self.stop) or self.left() - pause > min(ATTEMPT_MIN_SECONDS, self.timeout / 10)
+        return self.is_patient or self.left() - pause > min(ATTEMPT_MIN_SECONDS, self.timeout / 10)
 
     def sleep(self, seconds: float) -> None:
         """Other calls can use this one's turn meanwhile."""
@@ -712,13 +777,85 @@ class _Backoff:
         return retry_after + pause * random.uniform(0.5, 1)
 
 
-class _Wire(io.RawIOBase):
-    """Wraps a socket for http.client, and enforces the call's deadline. A plain socket's timeout
-    would start again with every byte."""
+class _Wire:
+    """Wraps a socket, and enforces the call's deadline. A plain socket's timeout would start again
+    with every byte."""
 
     def __init__(self, sock: socket.socket, seconds: float, call: _Call) -> None:
         self._sock, self._seconds, self._call = sock, seconds, call
-        self.has_ended = False
+
+    def receive(self) -> bytes:
+        return self.wait_for(self._sock.recv, PIECE)
+
+    def read_answer(self, method: str) -> Tuple[_Answer, bool]:
+        """Returns the answer, and whether the connection can carry another request."""
+        first = self.wait_for(self._sock.recv, PIECE, is_early=True)
+        head, has_ended, body = first.partition(b"\r\n\r\n")
+        text = head.decode("latin-1")
+        if has_ended and PLAIN_HEAD.fullmatch(text):
+            status, lines = int(text[9:12]), text.split("\r\n")[1:]
+            headers = {name.lower(): value
+                       for name, _, value in [line.partition(": ") for line in lines]}
+            length = "0" if status in (204, 304) else headers.get("content-length", "")
+            if len(headers) == len(lines) and "transfer-encoding" not in headers and \
+                    length.isdigit() and len(length) < 10 and len(body) <= int(length):
+                return (_Answer(status, headers, self._read_rest(body, int(length))),
+                        "close" not in headers.get("connection", "").lower())
+        return self._read_any_answer(first, method)
+
+    def _read_rest(self, start: bytes, length: int) -> bytes:
+        if length > ANSWER_MAX:
+            raise http.client.HTTPException(f"the answer has more than {ANSWER_MAX} bytes")
+        pieces, missing = [start], length - len(start)
+        while missing:
+            pieces.append(self.wait_for(self._sock.recv, min(missing, 4 * PIECE)))
+            if not pieces[-1]:
+                raise http.client.IncompleteRead(b"", missing)
+            missing -= len(pieces[-1])
+        return b"".join(pieces)
+
+    def _read_any_answer(self, first: bytes, method: str) -> Tuple[_Answer, bool]:
+        stream: Any = _Stream(first, self.receive)
+        with http.client.HTTPResponse(stream, method=method) as response:
+            response.begin()
+            # http.client mistakes a closed connection for the end of the headers.
+            if stream.has_ended:
+                raise http.client.HTTPException("the answer ends within its head")
+            body = _read_body(response)
+        headers = {name.lower(): value for name, value in reversed(response.headers.items())}
+        return _Answer(response.status, headers, body), not response.will_close
+
+    def send(self, data: bytes) -> None:
+        rest = memoryview(data)
+        while rest:
+            rest = rest[self.wait_for(self._sock.send, rest, is_write=True):]
+
+    def wait_for(self, step: Callable[..., _T], *arguments: Any, is_write: bool = False,
+                 is_early: bool = False) -> _T:
+        """With `is_early`, nothing can have arrived yet, so the first try would be wasted."""
+        for seconds in self._call.slices(self._seconds):
+            needs_room = is_write
+            try:
+                if not is_early:
+                    return step(*arguments)
+            except BlockingIOError:
+                pass
+            except (ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
+                needs_room = isinstance(error, ssl.SSLWantWriteError)
+            is_early = False
+            if _waits().for_socket(self._sock, needs_room, seconds):
+                try:
+                    return step(*arguments)
+                except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+                    pass
+        raise TimeoutError("it did not answer in time")
+
+
+class _Stream(io.RawIOBase):
+    """Gives http.client the bytes that have arrived already, and then what `receive` returns."""
+
+    def __init__(self, first: bytes, receive: Callable[[], bytes]) -> None:
+        self._rest, self._receive, self.has_ended = memoryview(first), receive, False
 
     def makefile(self, _: str) -> io.BufferedReader:
         return io.BufferedReader(self)
@@ -727,28 +864,10 @@ class _Wire(io.RawIOBase):
         return True
 
     def readinto(self, buffer: Any) -> int:
-        count = self.wait_for(self._sock.recv_into, buffer)
-        self.has_ended = count == 0
+        rest = self._rest or memoryview(self._receive())
+        count = min(len(rest), len(buffer))
+        buffer[:count], self._rest, self.has_ended = rest[:count], rest[count:], count == 0
         return count
-
-    def send(self, data: bytes) -> None:
-        rest = memoryview(data)
-        while rest:
-            rest = rest[self.wait_for(self._sock.send, rest, is_write=True):]
-
-    def wait_for(self, step: Callable[..., _T], *arguments: Any, is_write: bool = False) -> _T:
-        for seconds in self._call.slices(self._seconds):
-            try:
-                return step(*arguments)
-            except BlockingIOError:
-                needs_room = is_write
-            except (ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
-                needs_room = isinstance(error, ssl.SSLWantWriteError)
-            if _waits().for_socket(self._sock, needs_room, seconds):
-                with contextlib.suppress(BlockingIOError, ssl.SSLWantReadError,
-                                         ssl.SSLWantWriteError):
-                    return step(*arguments)
-        raise TimeoutError("it did not answer in time")
 
 
 class _Probe:
@@ -777,6 +896,8 @@ class _Proxy:
 
     def __init__(self, url: urllib.parse.SplitResult, context: Optional[ssl.SSLContext]) -> None:
         self.url, self._parts = url.geturl().rstrip("/"), url
+        self._host, self._root = url.netloc.encode("idna").decode(), url.path.rstrip("/")
+        self._failed: List[Any] = []  # the addresses of its name that have failed, the latest last
         self._context = context if url.scheme == "https" else None
         self._idle: Deque[Tuple[float, socket.socket]] = collections.deque()
         self._lookup: Optional[concurrent.futures.Future[Any]] = None
@@ -827,7 +948,9 @@ class _Proxy:
 
     def _connect(self, seconds: float, call: _Call) -> socket.socket:
         failure: OSError = TimeoutError("there was no time to connect")
-        for family, kind, protocol, _, address in self._addresses(seconds, call):
+        ranks = {address: rank for rank, address in enumerate(self._failed, 1)}
+        for family, kind, protocol, _, address in sorted(self._addresses(seconds, call),
+                                                         key=lambda one: ranks.get(one[4], 0)):
             limit, sock = min(seconds, CONNECT_SECONDS, call.left()), None
             if limit <= 0:
                 break
@@ -846,7 +969,12 @@ class _Proxy:
                 if isinstance(error, ssl.SSLError) or not isinstance(error, OSError):
                     raise
                 failure = error
+                self._note_failure(address)
         raise failure
+
+    def _note_failure(self, address: Any) -> None:
+        """One name may stand for several proxies, and one that hangs still accepts connections."""
+        self._failed = [one for one in self._failed[-IDLE_MAX:] if one != address] + [address]
 
     def _connection(self, is_new: bool, seconds: float, call: _Call) -> socket.socket:
         while not is_new and (idle := self._take_idle()):
@@ -864,41 +992,39 @@ class _Proxy:
         """Sends a request and reads the answer. Raises _NotSent, OSError or HTTPException."""
         target, seconds = request.attempt(left)
         own_id = REQUEST_ID + os.urandom(8).hex()
-        headers = {"Host": self._parts.netloc.encode("idna").decode(), "Request-Id": own_id,
-                   "Accept-Encoding": "identity", **headers}
+        headers = {"Host": self._host, "Request-Id": own_id, "Accept-Encoding": "identity",
+                   **headers}
         if request.method != "GET":
             headers["Content-Length"] = str(len(request.body or b""))
-        head = "".join([f"{request.method} {self._parts.path.rstrip('/')}{target} HTTP/1.1\r\n",
-                        *(f"{name}: {value}\r\n" for name, value in headers.items()), "\r\n"])
+        head = "".join([f"{request.method} {self._root}{target} HTTP/1.1\r\n",
+                        *[f"{name}: {value}\r\n" for name, value in headers.items()], "\r\n"])
         # A write that must not be repeated gets a new connection: the proxy may be closing an idle
         # one right now, and then we could not tell whether the request arrived.
         sock = self._connection(request.is_write and call.is_once, seconds, call)
         is_kept = False
         try:
-            wire: Any = _Wire(sock, seconds, call)
+            wire = _Wire(sock, seconds, call)
             try:
                 wire.send(head.encode("latin-1") + (request.body or b""))
             except (ConnectionError, ssl.SSLEOFError):
                 pass  # the proxy refuses a large body before its end, and its answer says so
-            with http.client.HTTPResponse(wire, method=request.method) as response:
-                response.begin()
-                # http.client mistakes a closed connection for the end of the headers.
-                if wire.has_ended:
-                    raise http.client.HTTPException("the answer ends within its head")
-                body = _read_body(response)
+            answer, is_reusable = wire.read_answer(request.method)
             # A load balancer may replace the id, so only one from this library shows a mix-up.
-            its_id = response.headers.get("Request-Id", "")
+            its_id = answer.headers.get("request-id", "")
             if its_id != own_id and its_id.startswith(REQUEST_ID):
                 raise http.client.HTTPException("the answer belongs to another request")
-            is_kept = not response.will_close and len(self._idle) < IDLE_MAX
+            is_kept = is_reusable and len(self._idle) < IDLE_MAX
+        except TimeoutError:
+            with contextlib.suppress(OSError):
+                self._note_failure(sock.getpeername())
+            raise
         finally:
             if is_kept:
                 self._idle.append((time.monotonic(), sock))
             else:
                 sock.close()
-        _restore_etag(request.method, response)
-        return _Answer(response.status, response.headers, body,
-                       _receipt(response.headers["Consistency-Receipt"]))
+        _restore_etag(request.method, answer)
+        return answer
 
 
 class _Cluster:
@@ -924,6 +1050,8 @@ class _Cluster:
             self.proxies = [_Proxy(url, self._context) for url in self._urls]
             self._current = random.randrange(self._near)  # this spreads clients over the proxies
             self.lock = threading.RLock()
+            # These callers hold a lock or wait for it, in the order of their arrival.
+            self.lock_callers: Dict[Tuple[str, bytes], Dict[_Lease, None]] = {}
             self._pid = os.getpid()
 
     def close(self) -> None:
@@ -933,6 +1061,8 @@ class _Cluster:
     def route(self) -> List[int]:
         """Returns the places of all proxies, in the order in which a call should try them."""
         current, count = self._current, len(self.proxies)
+        if count == self._near:
+            return [*range(current, count), *range(current)]
         is_far = current >= self._near
         if is_far and time.monotonic() > self._next_look:
             self._next_look = time.monotonic() + RETURN_SECONDS
@@ -1161,7 +1291,7 @@ class Quorate:
         request = _about("PUT", "kv", namespace, key, level, query=_ttl(ttl), body=body,
                          headers={**headers, **_condition(if_match, only_new)})
         call = self._begin(timeout, on_receipt, idempotency_key)
-        return str(self._write("put", request, call, key).headers["ETag"])
+        return self._write("put", request, call, key).headers.get("etag", "")
 
     def delete(self, namespace: str, key: Key, *, if_match: Optional[str] = None,
                level: Optional[str] = None, idempotency_key: Optional[str] = None,
@@ -1179,7 +1309,7 @@ class Quorate:
                          body=_patch(document),
                          headers={**PATCH_TYPE, **_condition(if_match, only_new)})
         call = self._begin(timeout, on_receipt, idempotency_key)
-        return str(self._write("patch", request, call, key).headers["ETag"])
+        return self._write("patch", request, call, key).headers.get("etag", "")
 
     def update(self, namespace: str, key: Key,
                function: Callable[[Optional[Value]], Union[bytes, str]], *,
@@ -1314,7 +1444,7 @@ class Quorate:
         while True:
             call.restart()
             answer = self._read(request, call)
-            page = answer.json()
+            page = answer.page()
             yield request, answer, page
             if page[cursor] is None:
                 return
@@ -1346,7 +1476,7 @@ class Quorate:
                         yield None
                     continue
                 if answer.status == 200:
-                    headers = {"If-None-Match": answer.headers["ETag"]}
+                    headers = {"If-None-Match": answer.headers.get("etag", "")}
                     yield _value(answer)
         return self._follower(changes, on_receipt)
 
@@ -1363,7 +1493,7 @@ class Quorate:
             while True:
                 tags, rows = [], {}
                 for request, answer, page in self._pages(listing, call):
-                    tags.append((request, answer.headers["ETag"]))
+                    tags.append((request, answer.headers.get("etag", "")))
                     rows.update({_key_of_row(row): (row, answer.receipt) for row in page["keys"]})
                     if len(rows) > FOLLOWED_MAX:
                         raise ValueError(f"more than {FOLLOWED_MAX} keys begin with {prefix!r}: "
@@ -1406,7 +1536,7 @@ class Quorate:
             while True:
                 answer = self._read(dataclasses.replace(
                     feed, query={**feed.query, "since": position}, wait=wait), call)
-                page = answer.json()
+                page = answer.page()
                 position = page["position"]
                 if must_list:
                     must_list = False
@@ -1457,7 +1587,7 @@ class Quorate:
                 answer = self._read(dataclasses.replace(request, query={
                     "after": f"{version - 1:032x}", "before": f"{version + 1:032x}",
                     "values": "bytes"}), call)
-                found = next((one for one in answer.json()["entries"] if one["id"] == member), None)
+                found = next((one for one in answer.page()["entries"] if one["id"] == member), None)
             return Change(kind, name, member, found and self._entry(request, found, receipt, call))
         path = request.path + (f"/elements/{_quoted(member)}" if kind == "set" else "")
         try:
@@ -1469,7 +1599,7 @@ class Quorate:
     def _follower(self, changes: Callable[[_Call], Generator[_T, None, None]],
                   on_receipt: OnReceipt) -> Follower[_T]:
         call = self._begin(None, on_receipt)
-        call.stop = threading.Event()
+        call.stop, call.is_patient = _Flag(), True
         return Follower(changes(call), call.stop)
 
     def _has_changed(self, page: _Request, tag: str, wait: float, call: _Call) -> bool:
@@ -1590,7 +1720,7 @@ class Quorate:
         value = _value_of_row(row, f'"{row["id"][:32]}"', receipt) or self._find(
             dataclasses.replace(timeline, path=f"{timeline.path}/entries/{row['id']}", query={}),
             call)
-        return Entry(**vars(value), id=row["id"]) if value else None
+        return _made(Entry, {**vars(value), "id": row["id"], "cursor": None}) if value else None
 
     def delete_entry(self, namespace: str, name: Key, id: str, *, level: Optional[str] = None,
                      timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> None:
@@ -1630,7 +1760,7 @@ class Quorate:
             while True:
                 tag, rows = "", []
                 for _, answer, page in self._pages(timeline, call, "before"):
-                    tag = tag or answer.headers["ETag"]
+                    tag = tag or answer.headers.get("etag", "")
                     above = [row for row in page["entries"] if row["id"][:32] > floor[:32]]
                     rows += [(row, answer.receipt) for row in above
                              if row["id"][-32:] not in seen]
@@ -1732,15 +1862,17 @@ class Quorate:
         `status`, `outcome` and `problem`. If the outcome is unknown, the same line with the
         answer's `idempotency-key` continues it. One key's lines keep their order, so a line is not
         sent again once a later write of its key may have taken effect."""
+        return self._batch(lines, self._begin(timeout, on_receipt))
+
+    def _batch(self, lines: Iterable[AnyLine], call: _Call) -> List[Dict[str, Any]]:
         all_lines = [_Line(line) for line in _several("lines", lines)]
-        call = self._begin(timeout, on_receipt)
         call.is_key_given = any(line.is_key_given for line in all_lines)
         try:
             self._choose_keys(all_lines, call)
         except QuorateError as error:
             raise call.verdict(error) from None
         try:
-            with self._under_way(None, call):
+            with self._under_way(all_lines, call):
                 self._settle_lines(all_lines, all_lines, call)
                 refused = [line for line in all_lines
                            if not line.doubt and _slug(line.answer.get("problem", {})) in OUTDATED]
@@ -1790,8 +1922,9 @@ class Quorate:
         session, is_bound = self._session, False
         tokens: List[str] = []
         try:
-            session.join(lines[0].namespace, lines[0].key, lines, call)
-            tokens, is_bound = session.token_for_lines(lines, call)
+            if not call.lane:  # the session need not know of a lock's queue
+                session.join(lines[0].namespace, lines[0].key, lines, call)
+                tokens, is_bound = session.token_for_lines(lines, call)
             shared = {"session-token": tokens[0]} if tokens else {}
             if session.is_passive and any(line.is_write for line in lines):
                 shared["prefer"] = PASSIVE
@@ -1822,16 +1955,19 @@ class Quorate:
         key has forgotten it. A dict gets a dict, as in a batch. If a condition or bound does not
         hold, raises ConditionFailed with `failed_line`. If all lines are `get`, they show the
         values as of one moment."""
+        return self._transact(lines, self._begin(timeout, on_receipt, idempotency_key))
+
+    def _transact(self, lines: Iterable[AnyLine], call: _Call) -> List[Any]:
         # One line beyond the limit is enough to make the proxy refuse the transaction.
         given = list(itertools.islice(_several("lines", lines), TRANSACTION_LINES + 1))
-        ready = [_packed(_members_of(line)) for line in given]
+        parts = list(map(_Line, given))
+        ready = [part.members for part in parts]
         first = ready[0] if ready else {}
         request = _Request("POST", "/v1/batch", {"atomic": "1"},
                            {"Content-Type": "application/x-ndjson"},
                            b"".join(_json(line) + b"\n" for line in ready), is_timed=True,
                            is_write=any(line.get("op") != "get" for line in ready),
-                           joins=(str(first.get("ns", "")), first.get("key", "-")))
-        call = self._begin(timeout, on_receipt, idempotency_key)
+                           joins=(str(first.get("ns", "")), first.get("key", "-")), lines=parts)
         while True:
             try:
                 answer = self._write("transaction", request, call) if request.is_write else \
@@ -1855,15 +1991,20 @@ class Quorate:
              wait: Optional[float] = None) -> Iterator[Lock]:
         """Holds a lock, in a namespace of kind cas, for the length of a `with` block. It is renewed
         in the background, and passes on `ttl` seconds after its holder has died or stalled. If it
-        is not free within `wait` seconds, this raises ConditionFailed; None waits for ever."""
+        is not free within `wait` seconds, this raises ConditionFailed; None waits for ever. The key
+        must not be used for data."""
         lost = threading.Event()
-        lease = _Lease(self, namespace, key, ttl, lost.set)
-        lease.acquire(wait)
+        lease = _Lease(self, namespace, key, ttl, wait, lost.set)
         try:
-            _in_thread(lease.renew)
-            yield Lock(lease, lost)
+            try:
+                _in_thread(contextvars.copy_context().run, lease.keep)
+                lease.wait_for_decision()
+                yield Lock(lease, lost)
+            finally:
+                lease.stop()
         finally:
-            lease.release()
+            lease.stop()  # a KeyboardInterrupt may have cut the first call short
+            lease.wait_for_end()
 
     # How a request is carried out
 
@@ -1872,13 +2013,14 @@ class Quorate:
         return _Call(self._timeout if timeout is None else _timeout(timeout), on_receipt, key)
 
     @contextlib.contextmanager
-    def _under_way(self, request: Optional[_Request], call: _Call) -> Iterator[None]:
-        """Surrounds each read, write and batch. A request takes turns only with those that need the
-        same replies, so that strong ones cannot hold up eventual ones in an outage."""
-        if request and request.namespace and not call.stop:
-            call.take_turn(_waits().turns((
-                self._cluster, request.namespace, request.is_write,
-                *map(request.ask.get, ("level", "else", "r", "w", "dw", "sloppy")))))
+    def _under_way(self, parts: Sequence[_Part], call: _Call) -> Iterator[None]:
+        """Surrounds each read, write and batch. A call takes turns only with those that need the
+        same replies, so that strong ones cannot hold up eventual ones in an outage. Threads need no
+        turns, since their number limits the connections."""
+        if not call.is_patient and _waits() is _TASK_WAITS:
+            needs = frozenset([(part.namespace, part.is_write, *map(part.ask.get, REPLIES))
+                               for part in parts])
+            call.take_turn(_TaskWaits.turns((self._cluster, call.lane, needs)))
         try:
             yield
         finally:
@@ -1891,13 +2033,13 @@ class Quorate:
         request = dataclasses.replace(request, headers={"Content-Type": "application/json"},
                                       body=_json({"names": names}), names=names)
         answer = self._read(request, call, names[0])
-        return answer.json()["items"], answer.receipt
+        return answer.page()["items"], answer.receipt
 
     def _read(self, request: _Request, call: _Call, key: Optional[Key] = None) -> _Answer:
         """Runs a read, and reports its receipt. A read of a `key` joins the session first."""
         _check_within(request, call)
         try:
-            with self._under_way(request, call):
+            with self._under_way(request.lines or [request], call):
                 if key and self._session.is_joined_by(request):
                     self._session.join(request.namespace, key, [request], call)
                 else:
@@ -1927,7 +2069,7 @@ class Quorate:
             return self._run(request, call)
 
         try:
-            with self._under_way(request, call):
+            with self._under_way(request.lines or [request], call):
                 has_key = bool(call.key) or needs_key()
                 try:
                     answer = send(has_key)
@@ -1982,7 +2124,7 @@ class Quorate:
             self._session.join(*request.joins, [], call)
         backoff = _Backoff(len(self._cluster.proxies))
         while True:
-            if call.stop:
+            if call.is_patient:
                 call.restart(request.wait)
             try:
                 return self._try(request, call)
@@ -2015,7 +2157,8 @@ class Quorate:
                         raise error
             delay = backoff.next_delay(error.status, error._retry_after)
             # A read may have to write back, so a follower also waits until the disks have room.
-            is_passing = _is_passing(error.status, error.slug) or call.stop and error.status == 507
+            is_passing = _is_passing(error.status, error.slug) or \
+                call.is_patient and error.status == 507
             if not is_passing or not call.has_time_after(delay) or \
                     error.slug == "not-trusted" and backoff.failures >= len(self._cluster.proxies):
                 raise error
@@ -2046,15 +2189,14 @@ class Quorate:
         story = answer.json()
         if story["state"] != "applied":
             return str(story["state"]), None
-        headers = Message()
-        headers["ETag"] = story.get("etag", "")
-        return "applied", _Answer(204, headers, b"", answer.receipt)
+        return "applied", _Answer(204, {**answer.headers, "etag": story.get("etag", "")}, b"")
 
     def _try(self, request: _Request, call: _Call) -> _Answer:
         """Makes one attempt at the current proxy, and moves on to the next if it is in trouble."""
         self._cluster.enter_process()
         tokens = call.tokens = self._session.tokens_for(request, call)
-        headers = {**_further_headers(self._more_headers), **self._headers, **request.headers}
+        further = call.headers() if call.headers else _further_headers(self._more_headers)
+        headers = {**further, **self._headers, **request.headers}
         if tokens:
             headers["Session-Token"] = ", ".join(tokens)
             if self._session.is_passive and request.is_write and request.namespace:
@@ -2085,12 +2227,12 @@ class Quorate:
             if call.route and answer.status not in PASSING:
                 self._cluster.note_answer(route[0])
                 call.route = []
-            if _is_done(answer) or request.is_for_token and "Session-Token" in answer.headers:
+            if _is_done(answer) or request.is_for_token and "session-token" in answer.headers:
                 return answer
             failure = _failure(request, answer)
         if failure.status in PASSING and failure.status != 429:
             call.route = route[1:] + route[:1]
-            if failure.status == 0 or failure.slug == "http-error":
+            if failure.slug in ("unreachable", "not-trusted", "http-error"):
                 self._cluster.note_absence(route[0], call.route[0])
         raise failure
 
@@ -2274,7 +2416,7 @@ class _SessionState:
                       "timeout": _milliseconds(seconds), "session-token": token[0]}
                      for name, _, proof in some]
             brief = _Call(min(4 * PAUSE_MAX, call.left() / 2), None)
-            brief.route = call.route
+            brief.route, brief.headers = call.route, call.headers
             try:
                 answers = _lines_of(self._client._try(_Request(
                     "POST", "/v1/batch", {}, {"Content-Type": "application/x-ndjson"},
@@ -2304,10 +2446,10 @@ class _SessionState:
     # What answers add
 
     def learn_from_answer(self, request: _Request, answer: _Answer, call: _Call) -> None:
-        receipt, token = answer.receipt, answer.headers.get("Session-Token")
+        receipt, token = answer.receipt, answer.headers.get("session-token")
         if receipt and receipt.asked == "session" and not request.is_for_token:
             self.is_passive = False
-        if not token or _is_weak_read(request, answer.headers.get("Consistency-Receipt", "")):
+        if not token or _is_weak_read(request, answer.headers.get("consistency-receipt", "")):
             return
         is_bound = call.is_bound and bool(call.tokens)
         if not is_bound and not self._is_passive_write(request, receipt):
@@ -2393,7 +2535,7 @@ class _SessionState:
         blank = cluster.blank_token
         if not blank:
             answer = self._ask_for_token(_Request("GET", "/v1/sessions:begin"), call)
-            blank = cluster.blank_token = answer.headers["Session-Token"] if answer else None
+            blank = cluster.blank_token = answer.headers.get("session-token") if answer else None
         if blank:
             self.tokens.replace([], [blank])
         elif namespace and key and isinstance(key, (str, bytes)):
@@ -2485,121 +2627,417 @@ class Session(Quorate):
         """Does nothing, since the connections belong to the client."""
 
     @contextlib.contextmanager
-    def _under_way(self, request: Optional[_Request], call: _Call) -> Iterator[None]:
+    def _under_way(self, parts: Sequence[_Part], call: _Call) -> Iterator[None]:
         """The last of several parallel calls merges their tokens."""
-        if not call.stop:
+        if not call.is_patient and not call.lane:
             self._calls.add(call)
         try:
-            with super()._under_way(request, call):
+            with super()._under_way(parts, call):
                 yield
         finally:
             self._calls.discard(call)
             if not self._calls:
+                merge = _Call(min(call.end - time.monotonic(), CONNECT_SECONDS), None)
+                merge.headers = call.headers
                 with contextlib.suppress(QuorateError):  # the tokens stay valid, only longer
-                    self._session.tokens.at_most(COOKIE_TOKENS,
-                                                 _Call(min(call.left(), CONNECT_SECONDS), None))
+                    self._session.tokens.at_most(COOKIE_TOKENS, merge)
 
 
 class _Lease:
-    """A lock is two keys. KEY expires unless it is renewed. KEY.fence is written once by each
-    holder, so its ETag can guard the holder's transactions whatever the renewals are doing."""
+    """One caller's use of a lock. keep() does all the work, in a thread or task of its own, so that
+    nothing is left half done when the caller is interrupted or cancelled.
+
+    A lock is two keys, whose value is the holder's name; that of release 0.6.0 is empty. KEY
+    expires unless it is renewed. KEY.fence is written once by each holder, so its ETag can guard
+    the holder's transactions whatever the renewals are doing.
+
+    The callers of one client wait for each other, and only the first asks the cluster. If it has to
+    wait there, it draws a ticket N from the counter KEY.lock-queue, keeps KEY.lock-queue.N alive,
+    and watches the nearest ticket before its own. That queue only saves requests: a waiter that
+    misses its place tries too early, and is refused by KEY."""
 
     def __init__(self, client: Quorate, namespace: str, key: Key, ttl: Union[float, str, None],
-                 on_lost: Callable[[], None]) -> None:
+                 wait: Optional[float], on_lost: Callable[[], None]) -> None:
         if ttl == "none":
             raise ValueError("the ttl of a lock should be a duration, or a dead holder keeps it")
-        self._client, self._on_lost = client, on_lost
-        self._key, self._fence = (namespace, key), (namespace, _bytes("the key", key) + b".fence")
-        self._ttl = int(_ttl(LOCK_SECONDS if ttl is None else ttl)["ttl"][:-2]) / 1000
-        self._timeout = min(self._ttl, client._timeout)
-        self._released = threading.Event()
-        self.token, self._renewed = "", 0.0
-
-    def acquire(self, wait: Optional[float]) -> None:
         if wait is not None and not (_is_number(wait) and wait >= 0):
             raise ValueError(f"wait is {_shown(wait)}, it should be 0 or more seconds, or None")
-        end = time.monotonic() + (float("inf") if wait is None else wait)
-        lines = [Line.put(*self._key, b"", ttl=self._ttl, only_new=True),
-                 Line.put(*self._fence, b"", ttl="none")]
-        while True:
-            self._renewed = time.monotonic()
-            try:
-                self.token = self._client.transaction(lines, timeout=self._timeout)[1]
-                return
-            except ConditionFailed:
-                if time.monotonic() >= end:
-                    raise
-            with contextlib.suppress(NotFound):
-                self._watch_holder(end)
+        _about("GET", "kv", namespace, key, None)  # this checks both
+        self._client, self._namespace, self._key = client, namespace, _bytes("the key", key)
+        self._fence, self._queue = self._key + b".fence", self._key + b".lock-queue"
+        self._has_queue = len(self._key) <= LOCK_KEY_BYTES
+        self._ttl = int(_ttl(LOCK_SECONDS if ttl is None else ttl)["ttl"][:-2]) / 1000
+        self._timeout = min(self._ttl, client._timeout)
+        self._wait_end = time.monotonic() + (float("inf") if wait is None else wait)
+        self._name, self._pid = LOCK_MARK + os.urandom(16).hex().encode(), os.getpid()
+        self._on_lost = on_lost
+        self._first_headers, self._has_sent = _further_headers(client._more_headers), False
+        self._turn, self.decided, self._stop, self.ended = _Flag(), _Flag(), _Flag(), _Flag()
+        self._own: Dict[bytes, str] = {}  # the keys that may have its name, with their last ETags
+        self._doubt: Optional[Tuple[List[Line], str]] = None  # an attempt, and its Idempotency-Key
+        self._failure: BaseException = RuntimeError("the wait for the lock was cancelled")
+        self.token, self.is_held, self._ticket, self._renewed = "", False, 0, 0.0
+        self.error: Optional[LockLost] = None
 
-    def _watch_holder(self, end: float) -> None:
-        """Raises NotFound as soon as the lock is free."""
-        while (left := end - time.monotonic()) > 0:
-            held = self._client.get(*self._key, level="strong")
-            call, wait = self._client._begin(None, None), min(left, held.ttl or left, WAIT_SECONDS)
-            call.restart(wait)
-            self._client._has_changed(_about("GET", "kv", *self._key, "strong"), held.etag, wait,
-                                      call)
+    # The caller's side
 
-    def renew(self) -> None:
-        """Runs until the lock is released or lost. Its time counts from before each request, so
-        the holder gives up no later than the key expires."""
-        line = Line.put(*self._key, b"", ttl=self._ttl, if_match="*")
+    def wait_for_decision(self) -> None:
+        self.decided.wait_until()
+        if not self.is_held:
+            raise self._failure
+
+    def stop(self) -> None:
+        if self._pid == os.getpid():  # a child that was forked leaves its parent's lock alone
+            self._stop.set()
+            self._turn.set()
+
+    def wait_for_end(self) -> None:
+        """The program may end next, and the background's work with it."""
+        if self._pid == os.getpid():
+            self.ended.wait_until(time.monotonic() + (self._timeout if self.is_held else PAUSE_MAX))
+
+    def transaction(self, lines: Iterable[AnyLine], call: _Call) -> List[Any]:
+        given = list(itertools.islice(_several("lines", lines), TRANSACTION_LINES))
+        for namespace, _, key in (_Line(line).record() for line in given):
+            if namespace == self._namespace and \
+                    (key in (self._key, self._fence) or key.startswith(self._queue)):
+                raise ValueError(f"a line has the key {_shown(key)}, which the lock itself uses: "
+                                 "the lock should have another name than the data")
+        check = Line.check(self._namespace, self._fence, if_match=self.token)
         try:
-            while not _waits().sleep(max(self._renewed + self._ttl / 3 - time.monotonic(),
-                                         min(PAUSE_MIN, self._ttl / 10)), self._released):
-                began = time.monotonic()
-                left = self._renewed + 0.9 * self._ttl - began
-                if left <= 0:
-                    return
-                try:
-                    self.transaction([line], timeout=min(left, self._timeout))
-                    self._renewed = began
-                except ConditionFailed:
-                    return
-                except QuorateError:
-                    continue
-        finally:
-            if not self._released.is_set():
-                self._on_lost()
-
-    def transaction(self, lines: Iterable[AnyLine], **options: Any) -> List[Any]:
-        check = Line.check(*self._fence, if_match=self.token)
-        try:
-            return self._client.transaction(itertools.chain(_several("lines", lines), [check]),
-                                            **options)[:-1]
+            return self._client._transact([*given, check], call)[:-1]
         except ConditionFailed as error:
             if error.failed_line is not check:
                 raise
-            if not self._released.is_set():
-                self._on_lost()
-            raise LockLost("lock-lost", error.status, error.outcome, "The lock is no longer held",
-                           "It has been released, or somebody else has taken it.",
-                           "Take the lock again, and read again what it guards.") from None
+            raise self._lose("It has been released, or somebody else has taken it.") from None
 
-    def release(self) -> None:
-        self._released.set()
-        with contextlib.suppress(QuorateError):  # it has passed on already, or will expire
-            self._client.transaction([Line.delete(*self._fence, if_match=self.token),
-                                      Line.delete(*self._key)], timeout=self._timeout)
+    # The background
+
+    def keep(self) -> None:
+        try:
+            self._take()
+            self.is_held = True
+            self.decided.set()
+            self._renew()
+            self._make_way()
+            self._stop.wait_until()
+        except GeneratorExit:  # its event loop is gone, so nothing can be sent
+            self._make_way()
+            raise
+        except BaseException as error:
+            self._failure = error
+            self.decided.set()
+            if self.is_held and not self._stop.is_set():  # the holder may still be at work
+                self._lose("The task that renews it was cancelled.", error)
+                self._make_way()
+                return
+        self.give_back()
+
+    def _take(self) -> None:
+        cluster = self._client._cluster
+        cluster.enter_process()
+        with cluster.lock:
+            callers = cluster.lock_callers.setdefault((self._namespace, self._key), {})
+            callers[self] = None
+            next(iter(callers))._turn.set()
+        self._turn.wait_until(self._wait_end)
+        old_fence = None  # the ETag of a fence that a dead holder has left
+        while True:
+            is_last = time.monotonic() >= self._wait_end
+            try:
+                return self._attempt(old_fence, self._has_queue and not (self._ticket or is_last))
+            except ConditionFailed:
+                seen = self._look_at_lock()
+                last_fence, fence = old_fence, seen.get(self._fence)
+                old_fence = fence.etag if fence and self._key not in seen else None
+                if is_last and (self._key in seen or old_fence == last_fence):
+                    raise
+            if not is_last:
+                self._wait_in_queue(seen)
+
+    def _make_way(self) -> None:
+        """Lets the client's next caller ask the cluster."""
+        cluster, name = self._client._cluster, (self._namespace, self._key)
+        with cluster.lock:
+            callers = cluster.lock_callers.get(name, {})
+            callers.pop(self, None)
+            if callers:
+                next(iter(callers))._turn.set()
+            else:
+                cluster.lock_callers.pop(name, None)
+
+    def _attempt(self, old_fence: Optional[str], needs_empty_queue: bool) -> None:
+        if self._stop.is_set():
+            raise _Stopped()
+        lines = [Line.put(self._namespace, self._key, self._name, ttl=self._ttl, only_new=True),
+                 Line.put(self._namespace, self._fence, self._name, ttl="none", if_match=old_fence,
+                          only_new=not old_fence)]
+        if needs_empty_queue:
+            lines.append(Line.check(self._namespace, self._queue, only_new=True))
+        self._renewed = time.monotonic()
+        try:
+            self._send_attempt(lines, None)
+        except BaseException as error:
+            if not isinstance(error, NotApplied) and (key := getattr(error, "idempotency_key", "")):
+                self._doubt = lines, key
+            raise
+
+    def _send_attempt(self, lines: List[Line], idempotency_key: Optional[str]) -> None:
+        etags = self._client._transact(lines, self._call("take", self._timeout, idempotency_key))
+        self._own[self._key], self._own[self._fence] = etags[:2]
+        self.token = etags[1]
+
+    def _wait_in_queue(self, seen: Dict[bytes, Value]) -> None:
+        """Returns when the lock is worth another attempt."""
+        if self._has_queue and not self._ticket and seen.keys() & {self._key, self._queue}:
+            line = Line.add(self._namespace, self._queue, ttl=self._ttl)
+            self._ticket = self._send([line])[0]["document"]["value"]
+            self._keep_ticket(None)
+            seen = self._look_at_lock()
+        while (left := self._wait_end - time.monotonic()) > 0:
+            earlier = self._tickets(self._ticket - LOCK_NEIGHBOURS, self._ticket - 1)
+            awaited = next((key for key in [*reversed(earlier), self._key] if key in seen), None)
+            if not awaited:
+                return
+            if self._ticket:
+                self._keep_place(seen)
+            # No request notices that a key expires, so the wait ends by then.
+            if self._is_deleted(awaited, min(left, seen[awaited].ttl or left, self._ttl / 3)):
+                return
+            seen = self._look_at_lock()
+
+    def _keep_place(self, seen: Dict[bytes, Value]) -> None:
+        """Renews the ticket and the counter, if they might not outlast two more waits."""
+        def is_due(value: Optional[Value]) -> bool:
+            return not value or (value.ttl or 0) < 0.7 * self._ttl
+
+        own, counter = seen.get(self._ticket_key(self._ticket)), seen.get(self._queue)
+        if is_due(own) and (not own or own.value == self._name):
+            self._keep_ticket(own)
+        if is_due(counter) or counter and int(counter.value) < self._ticket:
+            last = max(self._ticket, int(counter.value) if counter else 0)
+            self._replace(self._queue, str(last).encode(), counter)
+
+    def _keep_ticket(self, old: Optional[Value]) -> None:
+        key = self._ticket_key(self._ticket)
+        self._own[key] = '"unknown"'  # if no answer comes, give_back() looks for itself
+        self._own[key] = self._replace(key, self._name, old) or self._own[key]
+
+    def _replace(self, key: bytes, value: bytes, old: Optional[Value]) -> Optional[str]:
+        """Returns the new ETag, or None if the key has changed meanwhile."""
+        answer, = self._send([Line.put(self._namespace, key, value, ttl=self._ttl,
+                                       if_match=old.etag if old else None, only_new=not old)])
+        return answer.get("etag") if answer["status"] < 300 else None
+
+    def _is_deleted(self, key: bytes, seconds: float) -> bool:
+        """Waits for that. If the waits of other locks have all turns, it only pauses."""
+        end, call = time.monotonic() + seconds, self._call("watch", min(seconds, PAUSE_MAX))
+        call.stop = self._stop
+        with self._client._under_way([], call):
+            if not call.turns and _waits() is _TASK_WAITS:
+                return False
+            call.timeout = self._client._timeout
+            call.restart(wait := min(max(end - time.monotonic(), 0.001), WAIT_SECONDS))
+            try:
+                self._client._has_changed(_about("GET", "kv", self._namespace, key, "strong"), "*",
+                                          wait, call)
+            except NotFound:
+                return True
+        return False
+
+    def _renew(self) -> None:
+        """Runs until the lock is released or lost. Its time counts from before each request, so
+        the holder gives up no later than the key expires."""
+        cause: Optional[Exception] = None
+        while not self.error and not self._stop.wait_until(max(
+                self._renewed + self._ttl / 3, time.monotonic() + min(PAUSE_MIN, self._ttl / 10))):
+            began = time.monotonic()
+            end = self._renewed + 0.9 * self._ttl
+            if began >= end:
+                reason = str(cause).partition("\n")[0] if cause else "This process has stalled."
+                self._lose(f"It could not be renewed in time: {reason}", cause)
+                return
+            try:
+                if self._renew_once(end):
+                    self._renewed, cause = began, None
+            except Exception as error:
+                cause = cause or error  # later attempts may fail only for lack of time
+
+    def _renew_once(self, end: float) -> bool:
+        def call() -> _Call:
+            return self._call("renew", min(max(end - time.monotonic(), 0.001), self._timeout))
+
+        try:
+            self._own[self._key], _ = self._client._transact([
+                Line.put(self._namespace, self._key, self._name, ttl=self._ttl,
+                         if_match=self._own[self._key]),
+                Line.check(self._namespace, self._fence, if_match=self.token)], call())
+            return True
+        except ConditionFailed:
+            seen = self._look([self._key, self._fence], call())
+        value, fence = seen.get(self._key), seen.get(self._fence)
+        if not fence or fence.etag != self.token:
+            self._lose("Somebody else has taken it, or has changed its fence.")
+        elif not value:
+            self._lose("Its key has expired, or was deleted.")
+        elif value.value != self._name:
+            self._lose("Its key was overwritten. A lock needs another name than the data.")
+        else:  # an earlier renewal has taken effect unseen
+            self._own[self._key] = value.etag
+        return False
+
+    def _lose(self, reason: str, cause: Optional[BaseException] = None) -> LockLost:
+        error = LockLost("lock-lost", 412, "not-applied", "The lock is no longer held", reason,
+                         "Take the lock again, and read again what it guards.")
+        error.__cause__ = cause
+        if not self._stop.is_set() and not self.error:
+            self.error = error
+            self._on_lost()
+        return error
+
+    def give_back(self) -> None:
+        """Goes on trying until all has expired anyway, but the caller waits only for one try."""
+        end, pause = time.monotonic() + self._ttl, PAUSE_MIN
+        is_cancelled = False
+        while self._pid == os.getpid():
+            try:
+                return self._remove_traces()
+            except GeneratorExit:
+                raise
+            except Exception as error:
+                is_final = isinstance(error, QuorateError) and \
+                    not _is_passing(error.status, error.slug)
+                if is_final or is_cancelled or time.monotonic() + pause > end:
+                    return
+            except BaseException:  # the event loop is about to end, and waits for this task
+                if is_cancelled:
+                    raise
+                is_cancelled = True
+                continue
+            finally:
+                self._make_way()
+                self.ended.set()
+            _waits().sleep(pause, None)
+            pause = min(2 * pause, PAUSE_MAX)
+
+    def _remove_traces(self) -> None:
+        if self._doubt:
+            # Once the attempt has been repeated, it cannot take effect any later.
+            with contextlib.suppress(NotApplied):
+                self._send_attempt(*self._doubt)
+            self._doubt = None
+        while self._own:
+            lines = [Line.delete(self._namespace, key, if_match=etag)
+                     for key, etag in self._own.items()]
+            self._own = {} if self._delete(lines) else {
+                key: value.etag for key, value in self._look(list(self._own)).items()
+                if value.value == self._name}
+        self._remove_empty_queue()
+
+    def _delete(self, lines: List[Line]) -> bool:
+        """Returns False if one of the keys has changed, and then deletes none."""
+        if len(lines) == 1:
+            return bool(self._send(lines)[0]["status"] < 300)
+        try:
+            self._client._transact(lines, self._call("release", self._timeout))
+        except ConditionFailed:
+            return False
+        return True
+
+    def _remove_empty_queue(self) -> None:
+        """Each waiter deletes its ticket before it looks, so the last one finds no other."""
+        middle = self._ticket
+        while middle:
+            seen = self._look([self._queue,
+                               *self._tickets(middle - LOCK_NEIGHBOURS, middle + LOCK_NEIGHBOURS)])
+            counter = seen.pop(self._queue, None)
+            if seen or not counter or not counter.value.isdigit():
+                return
+            if int(counter.value) <= middle + LOCK_NEIGHBOURS:
+                self._send([Line.delete(self._namespace, self._queue, if_match=counter.etag)])
+                return
+            middle = int(counter.value)
+
+    # Requests
+
+    def _ticket_key(self, ticket: int) -> bytes:
+        return b"%b.%d" % (self._queue, ticket)
+
+    def _tickets(self, first: int, last: int) -> List[bytes]:
+        return list(map(self._ticket_key, range(max(first, 1), last + 1)))
+
+    def _look_at_lock(self) -> Dict[bytes, Value]:
+        """Reads the lock and the nearby part of its queue. Raises NotApplied if that is data."""
+        seen = self._look([self._key, self._fence, *[self._queue] * self._has_queue,
+                           *self._tickets(self._ticket - LOCK_NEIGHBOURS, self._ticket)])
+        for key, found in seen.items():
+            is_lock = found.value.isdigit() if key == self._queue else \
+                found.value.startswith(LOCK_MARK) or not found.value
+            if not is_lock or (found.ttl is None and key != self._fence):
+                raise NotApplied("not-a-lock", 409, "not-applied", "The lock's name is in use",
+                                 f"The key {_shown(key.decode(errors='replace'))} of namespace "
+                                 f"{self._namespace} has a value that is no lock.",
+                                 'Give the lock a name that holds no data, such as "lock/NAME".')
+        return seen
+
+    def _look(self, keys: List[bytes], call: Optional[_Call] = None) -> Dict[bytes, Value]:
+        lines = [Line("get", self._namespace, key, {"level": "strong"}) for key in keys]
+        values = map(_result_of_line, lines, self._send(lines, call))
+        return {key: value for key, value in zip(keys, values) if value}
+
+    def _send(self, lines: List[Line], call: Optional[_Call] = None) -> List[Dict[str, Any]]:
+        """Sends a batch. An absent key and a false condition are no errors here."""
+        answers = self._client._batch(lines, call or self._call("queue", self._client._timeout))
+        for answer in answers:
+            if "problem" in answer and \
+                    _slug(answer["problem"]) not in ("key-not-found", "precondition-failed"):
+                raise _error(answer["problem"], answer["status"], "not-applied")
+        return answers
+
+    def _call(self, lane: str, timeout: float, idempotency_key: Optional[str] = None) -> _Call:
+        call = self._client._begin(timeout, None, idempotency_key)
+        call.lane, call.headers = lane, self._headers
+        return call
+
+    def _headers(self) -> Dict[str, str]:
+        """The client's function may depend on the caller's thread, or on a request that has ended.
+        So its first result, from that thread, fills in whatever it fails to give later."""
+        fresh: Dict[str, str] = {}
+        if self._has_sent:
+            with contextlib.suppress(Exception):
+                fresh = _further_headers(self._client._more_headers)
+        self._has_sent = True
+        return {**self._first_headers, **fresh}
 
 
 class Lock:
     """A lock that is held. `token` is its fencing token: each later holder has a greater one.
-    The event `lost` is set when the lock could not be renewed in time."""
+    The event `lost` is set when the lock is lost, or could not be renewed in time."""
 
     def __init__(self, lease: _Lease, lost: threading.Event) -> None:
         self._lease, self.token, self.lost = lease, lease.token, lost
+
+    @property
+    def error(self) -> Optional[LockLost]:
+        """Says why the lock was lost, once `lost` is set."""
+        return self._lease.error
 
     def transaction(self, lines: Iterable[AnyLine], *, idempotency_key: Optional[str] = None,
                     timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> List[Any]:
         """Like Quorate.transaction(), for 1 to 15 writes. Raises LockLost, and changes nothing, if
         somebody else has taken the lock since."""
-        return self._lease.transaction(lines, idempotency_key=idempotency_key, timeout=timeout,
-                                       on_receipt=on_receipt)
+        call = self._lease._client._begin(timeout, on_receipt, idempotency_key)
+        return self._lease.transaction(lines, call)
 
 
 # asyncio
+
+class _Done:
+    """Can be awaited, but unlike a coroutine need not be."""
+
+    def __await__(self) -> Generator[None, None, None]:
+        yield from ()
+
 
 class AsyncFollower(AsyncIterator[_T]):
     """An iterator for `async for`. close() ends the loop, and so does cancelling its task."""
@@ -2613,8 +3051,24 @@ class AsyncFollower(AsyncIterator[_T]):
             raise StopAsyncIteration
         return found[0]
 
-    def close(self) -> None:
+    def close(self) -> Awaitable[None]:
+        """Takes effect at once, whether or not it is awaited."""
         self._steps.close()
+        return _Done()
+
+    async def aclose(self) -> None:
+        self.close()
+
+
+_BACKGROUND: Set[object] = set()  # an event loop does not keep its tasks alive
+
+
+def _in_background(function: Callable[[], None]) -> asyncio.Task[None]:
+    import asyncio
+    task = asyncio.create_task(_in_task(function))
+    _BACKGROUND.add(task)
+    task.add_done_callback(_BACKGROUND.discard)
+    return task
 
 
 def _awaited(method: Callable[Concatenate[Any, _P], _T]) \
@@ -2658,9 +3112,11 @@ class AsyncQuorate:
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
-    def close(self) -> None:
-        """Closes idle connections. The object can still be used."""
+    def close(self) -> Awaitable[None]:
+        """Closes idle connections at once, whether or not it is awaited. The object can still be
+        used."""
         self._blocking.close()
+        return _Done()
 
     def session(self, token: Optional[str] = None) -> AsyncSession:
         """See Quorate.session()."""
@@ -2684,15 +3140,21 @@ class AsyncQuorate:
                    wait: Optional[float] = None) -> AsyncIterator[AsyncLock]:
         """See Quorate.lock(). This one is for `async with`."""
         import asyncio
-        lease = _Lease(self._blocking, namespace, key, ttl, lambda: lock.lost.set())
-        await _in_task(lambda: lease.acquire(wait))
-        lock: AsyncLock = AsyncLock(lease)
-        renewal = asyncio.create_task(_in_task(lease.renew))
+        lost = asyncio.Event()
+        lease = _Lease(self._blocking, namespace, key, ttl, wait, lost.set)
+        keeper = _in_background(lease.keep)
+        keeper.add_done_callback(lambda _: lease.decided.set())  # it may be cancelled unstarted
         try:
-            yield lock
+            await _in_task(lease.wait_for_decision)
+            yield AsyncLock(lease, lost)
         finally:
-            renewal.cancel()
-            await _in_task(lease.release)
+            # A caller that is cancelled while it waits for the lock should not be held up.
+            must_wait = lease.decided.is_set()
+            lease.stop()
+            if keeper.done() and not lease.ended.is_set():
+                _in_background(lease.give_back)
+            if must_wait:
+                await _in_task(lease.wait_for_end)
 
     get = _awaited(Quorate.get)
     get_many = _awaited(Quorate.get_many)
@@ -2747,10 +3209,13 @@ class AsyncSession(AsyncQuorate):
 class AsyncLock:
     """A Lock for asyncio."""
 
-    def __init__(self, lease: _Lease) -> None:
-        import asyncio
+    def __init__(self, lease: _Lease, lost: asyncio.Event) -> None:
         self._blocking = Lock(lease, threading.Event())
-        self.token, self.lost = lease.token, asyncio.Event()
+        self.token, self.lost = lease.token, lost
+
+    @property
+    def error(self) -> Optional[LockLost]:
+        return self._blocking.error
 
     transaction = _awaited(Lock.transaction)
 
@@ -2876,6 +3341,8 @@ def _ask(level: Optional[str]) -> _Ask:
     """Parses a level with its parameters. The proxy checks whether it suits the request."""
     if level is None:
         return {}
+    if level in LEVELS:
+        return {"level": LEVELS[LEVELS.index(level)]}  # an enum would be formatted by its name
     parts = [part.strip() for part in _matching("level", level, "(?s).*", "a text").split(";")]
     ask = {"level": parts.pop(0)} if parts[0] in LEVELS else {}
     for part in parts:
@@ -2942,7 +3409,8 @@ def _several(name: str, values: Iterable[_T]) -> Iterable[_T]:
 
 
 def _names(name: str, values: Iterable[str]) -> List[str]:
-    return [_matching("a name", one, "(?s).+", "a text that is not empty")
+    return [one if one and isinstance(one, str) else
+            _matching("a name", one, "(?s).+", "a text that is not empty")
             for one in _several(name, values)]
 
 
@@ -2958,7 +3426,9 @@ def _bytes(name: str, value: Any, errors: str = "surrogateescape") -> bytes:
 
 
 def _quoted(key: Key) -> str:
-    return urllib.parse.quote(_bytes("the key", key), safe="")
+    if type(key) is str and UNRESERVED.fullmatch(key):
+        return key
+    return urllib.parse.quote_from_bytes(_bytes("the key", key), safe="")
 
 
 def _path(kind: str, namespace: str) -> str:
@@ -2969,9 +3439,9 @@ def _path(kind: str, namespace: str) -> str:
 def _about(method: str, kind: str, namespace: str, key: Key, level: Optional[str], rest: str = "",
            **members: Any) -> _Request:
     """Builds a request for one key, counter, timeline or set. `rest` ends the path."""
-    if not _quoted(key):
+    if not (quoted := _quoted(key)):
         raise ValueError("a key has at least one byte")
-    return _Request(method, f"{_path(kind, namespace)}/{_quoted(key)}{rest}", namespace=namespace,
+    return _Request(method, f"{_path(kind, namespace)}/{quoted}{rest}", namespace=namespace,
                     ask=_ask(level), is_write=method != "GET", **members)
 
 
@@ -3043,8 +3513,7 @@ def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
 
 def _json(document: object) -> bytes:
     """Escapes only lone surrogates, because escapes would triple the size of most scripts."""
-    text = json.dumps(document, allow_nan=False, ensure_ascii=False)
-    return text.encode(errors="backslashreplace")
+    return JSON.encode(document).encode(errors="backslashreplace")
 
 
 def _milliseconds(seconds: float) -> int:
@@ -3107,19 +3576,47 @@ def _note_if_cancelled(error: BaseException, **members: object) -> None:
         vars(error).update(members)
 
 
-def _restore_etag(method: str, response: http.client.HTTPResponse) -> None:
+def _restore_etag(method: str, answer: Union[_Answer, http.client.HTTPResponse]) -> None:
     """A server that compresses answers weakens, extends or drops their ETag, and some do so even if
     the client wants no compression. It would then fail in If-Match, or compare wrongly with those
     in listings."""
-    headers = response.headers
+    headers = answer.headers
+    if len(headers.get("etag", "")) == 34:  # this is the length of one that is intact
+        return
     # The receipt of a repeated write has the key's current version, which may be somebody else's.
-    if "ETag" in headers or response.status >= 300 or method not in ("GET", "HEAD"):
-        version = re.search('"([0-9a-f]{32})', headers.get("ETag", ""))
+    if "etag" in headers or answer.status >= 300 or method not in ("GET", "HEAD"):
+        version = re.search('"([0-9a-f]{32})', headers.get("etag", ""))
     else:
-        version = re.search('version="([0-9a-f]{32})', headers.get("Consistency-Receipt", ""))
+        version = re.search('version="([0-9a-f]{32})', headers.get("consistency-receipt", ""))
     if version:
-        del headers["ETag"]
-        headers["ETag"] = f'"{version[1]}"'
+        name = "etag" if isinstance(answer, _Answer) else "ETag"  # the command prints the name
+        if name in headers:
+            del headers[name]  # http.client would add a second one
+        headers[name] = f'"{version[1]}"'
+
+
+def _made(kind: Type[_T], fields: Mapping[str, Any]) -> _T:
+    """Makes a frozen dataclass in a fraction of the time that its constructor takes."""
+    made = object.__new__(kind)
+    vars(made).update(fields)
+    return made
+
+
+@functools.lru_cache(maxsize=PAGE)
+def _members_of_receipt(text: str) -> Mapping[str, Any]:
+    members = dataclasses.asdict(Receipt())
+    for name, value in re.findall(r'([a-z]+)(?:=(\([^)]*\)|[^,]*))?', text):
+        if name not in members:
+            continue
+        if value.startswith("("):
+            members[name] = tuple(re.findall(r'"([^"]*)"', value))
+        elif value in ("", "?0", "?1"):
+            members[name] = value != "?0"
+        else:
+            members[name] = int(value) if value.isdigit() else value.strip('"')
+    if members["bound"] is not None:
+        members["bound"] /= 1000
+    return members
 
 
 def _receipt(text: Optional[str]) -> Optional[Receipt]:
@@ -3127,8 +3624,11 @@ def _receipt(text: Optional[str]) -> Optional[Receipt]:
 
 
 def _value(answer: _Answer) -> Value:
-    return Value(answer.body, str(answer.headers["ETag"]), answer.headers["Content-Type"],
-                 _seconds_left(answer.headers["Quorate-Ttl"]), answer.receipt)
+    headers = answer.headers
+    return _made(Value, {"value": answer.body, "etag": headers.get("etag", ""),
+                         "content_type": headers.get("content-type"),
+                         "ttl": _seconds_left(headers.get("quorate-ttl")),
+                         "receipt": answer.receipt})
 
 
 def _seconds_left(ttl: Optional[str]) -> Optional[float]:
@@ -3148,8 +3648,9 @@ def _value_of_row(row: Dict[str, Any], etag: str, receipt: Optional[Receipt]) ->
     ttl = None
     if row.get("expires"):
         moment = datetime.datetime.fromisoformat(row["expires"].replace("Z", "+00:00"))
-        ttl = max(moment.timestamp() - time.time(), 0.001)
-    return Value(value, etag, row.get("content-type"), ttl, receipt)
+        ttl = max(moment.timestamp() - time.time() - row.get("lead", 0), 0.001)
+    return _made(Value, {"value": value, "etag": etag, "content_type": row.get("content-type"),
+                         "ttl": ttl, "receipt": receipt})
 
 
 def _seconds_of_id(entry_id: str) -> float:
@@ -3212,7 +3713,7 @@ def _is_weak_read(part: _Part, receipt: str) -> bool:
 
 def _is_done(answer: _Answer) -> bool:
     """Returns whether a proxy reports success. The Request-Id rules out some other server."""
-    return (answer.status == 304 or answer.status // 100 == 2) and "Request-Id" in answer.headers
+    return (answer.status == 304 or answer.status // 100 == 2) and "request-id" in answer.headers
 
 
 def _is_passing(status: int, slug: str) -> bool:
@@ -3256,6 +3757,11 @@ def _unreachable(url: str, error: Optional[BaseException], outcome: str) -> Quor
                        "title": "The certificate of the proxy is not trusted",
                        "do": "Give the authority's certificate as `cafile`, and use a host name "
                              "that the proxy's certificate has."}, 0, outcome)
+    if isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE):
+        return _error({"type": "too-many-files", "title": "This program cannot open a connection",
+                       "detail": f"It has run out of file descriptors: {error.strerror}.",
+                       "do": "Share one client, make fewer calls at once, or raise the limit "
+                             "(ulimit -n)."}, 0, outcome)
     return _error({"type": "unreachable", "title": "No proxy answers",
                    "detail": f"{url}: {str(error) or type(error).__name__}.",
                    "do": "Make sure that a proxy runs there and that this machine reaches it, or "
@@ -3279,8 +3785,8 @@ def _failure(request: _Request, answer: _Answer) -> QuorateError:
     guess = "unknown" if request.is_write and not is_refused else "not-applied"
     error = _error(problem, answer.status,
                    problem.get("outcome", guess) if request.is_write else guess)
-    error.etag, error.receipt = answer.headers["ETag"], answer.receipt
-    error.ttl = _seconds_left(answer.headers["Quorate-Ttl"])
-    retry = answer.headers["Retry-After"] or ""
+    error.etag, error.receipt = answer.headers.get("etag"), answer.receipt
+    error.ttl = _seconds_left(answer.headers.get("quorate-ttl"))
+    retry = answer.headers.get("retry-after") or ""
     error._retry_after = float(retry) if re.fullmatch("[0-9]{1,6}", retry) else 0.0
     return error

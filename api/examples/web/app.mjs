@@ -29,6 +29,6 @@ app.post('/login/:name', (request, response, next) =>
     q.add('bank', `logins/${request.params.name}`, 1, { max: LOGINS, ttl: LOGIN_WINDOW }).then(
         (count) => response.type('text').send(`attempt ${count} of ${LOGINS}\n`),
         (error) => error instanceof ConditionFailed ?
-            response.set('Retry-After', Math.ceil((error.ttl ?? 0) / 1000)).sendStatus(429) : next(error)));
+            response.set('Retry-After', Math.ceil((error.ttl ?? 1) / 1000)).sendStatus(429) : next(error)));
 
 app.listen(Number(process.argv[2] ?? 3000), '127.0.0.1');

@@ -35,7 +35,7 @@ async def log_in(request: Request) -> Response:
     try:
         count = await q.add("bank", f"logins/{request.path_params['name']}", max=LOGINS, ttl=WINDOW)
     except ConditionFailed as error:
-        return Response(status_code=429, headers={"Retry-After": str(math.ceil(error.ttl or 0))})
+        return Response(status_code=429, headers={"Retry-After": str(math.ceil(error.ttl or 1))})
     return PlainTextResponse(f"attempt {count} of {LOGINS}\n")
 
 

@@ -55,5 +55,5 @@ class Library(Quorate):
             raise
         self._is_failing = False
         if answer.receipt and answer.status != 304:
-            self._on_receipt(answer.headers["Consistency-Receipt"])
+            self._on_receipt(answer.headers["consistency-receipt"])
         return answer

@@ -74,6 +74,25 @@ export async function site(q: Quorate, cookie: string | undefined, level: string
     return user.token + sum.toFixed();
 }
 
+export async function wrap<L extends declared.Level, S extends string, W extends 'all' | 'quorum',
+    O extends declared.ReadOptions>(q: Quorate, level: L, text: S, either: W, options: O,
+    maybe?: L): Promise<void> {
+    await q.get('bank', 'k', { level });
+    await q.put('bank', 'k', 'x', { level: text });
+    await q.add('bank', 'k', 1, { level: either });
+    await q.counter('bank', 'k', { level: maybe });
+    await q.get('bank', 'k', options);
+    await q.get('bank', 'k', { ...options, level: `r=${text.length}` });
+    // @ts-expect-error: one of the levels is misspelt
+    await q.get('bank', 'k', { level: maybe ? 'session' : 'evental' });
+}
+
+export class Logged extends Quorate {
+    get(namespace: string, key: declared.Key, options?: declared.SnapshotOptions): Promise<Value> {
+        return super.get(namespace, key, options);
+    }
+}
+
 export function judge(error: unknown): string {
     if (error instanceof NotFound || error instanceof ConditionFailed)
         return error.etag ?? '';

@@ -1,0 +1,220 @@
+#!/usr/bin/env python3
+# labels: integration plain
+"""The libraries' quick ways to send requests and read answers do what the usual ways do."""
+import asyncio
+import http.client
+import io
+import json
+import random
+import socket
+import subprocess
+import sys
+import time
+import unittest
+import unittest.mock
+from typing import Any
+
+import chance
+from client_cases import LONG
+from cluster import ROOT, ClusterTest
+from faulty_relay import FaultyRelay
+from javascript import quorate
+
+STATUSES = ["HTTP/1.1 200 OK"] * 8 + ["HTTP/1.1 204 ", "HTTP/1.1 304 -", "HTTP/1.1 503 No",
+                                      "HTTP/1.0 200 OK", "HTTP/1.1 200", "HTTP/1.1 20 OK", "SSH-2"]
+ODD_HEADERS = ["Connection: close", "connection: Keep-Alive, CLOSE", "X: a\r\n b", "ETag: twice",
+               "X:a", "X:  a ", "X: ü", "X: ", "no colon", "X: a\nY: b", "Content-Length: 3",
+               "X: " + 70000 * "a", "\r\n".join(f"X{i}: a" for i in range(120)),
+               "\r\n".join(f"X{i}: a" for i in range(97))]
+
+
+class Pieces:
+    """A socket that delivers its bytes in pieces of any size, and is then closed."""
+
+    def __init__(self, data: bytes, draw: random.Random) -> None:
+        self.data, self.draw = io.BytesIO(data), draw
+
+    def recv(self, size: int) -> bytes:
+        return self.data.read(min(size, self.draw.choice([size, size, size, 1, 30, 200])))
+
+    def makefile(self, _: str) -> io.BytesIO:
+        return self.data
+
+
+def draw_answer(draw: random.Random) -> bytes:
+    body = draw.randbytes(draw.choice([0, 5, 5, 300, 70000]))
+    framing = draw.choice(6 * [f"Content-Length: {len(body)}"] + [
+        "Transfer-Encoding: chunked", "Content-Length: -1", "Content-Length: 99999999999", "Y: b",
+        f"Content-Length: {len(body) + 1}", f"Content-Length: {len(body) // 2}"])
+    if "chunked" in framing:
+        body = b"%x\r\n%b\r\n0\r\n\r\n" % (len(body), body)
+    headers = ['ETag: "a: b"', framing, *draw.sample(ODD_HEADERS, draw.choice([0, 0, 1, 2]))]
+    draw.shuffle(headers)
+    head = "\r\n".join([draw.choice(STATUSES), *headers, "", ""]).encode("latin-1")
+    whole = draw.choice(9 * [b""] + [b"HTTP/1.1 100 Continue\r\n\r\n"]) + head + body
+    return whole[:draw.randrange(len(whole))] if draw.random() < 0.2 else whole
+
+
+class Answers(unittest.TestCase):
+    def test_python_reads_odd_answers_as_http_client_does(self) -> None:
+        def by_library(sock: Any) -> Any:
+            answer, is_reusable = quorate._Wire(sock, LONG, quorate._Call(LONG, None)) \
+                .read_answer("GET")
+            return answer.status, answer.headers, answer.body, is_reusable
+
+        def by_http_client(sock: Any) -> Any:
+            response = http.client.HTTPResponse(sock)
+            response.begin()
+            if not sock.data.getvalue()[:sock.data.tell()].endswith(b"\r\n\r\n") or \
+                    response.status < 200 or (response.length or 0) > quorate.ANSWER_MAX:
+                raise http.client.HTTPException("it takes an answer that is cut for a whole one")
+            return (response.status, {name.lower(): response.headers[name]
+                                      for name in response.headers},
+                    response.read(), not response.will_close)
+
+        self.enterContext(unittest.mock.patch("quorate._ThreadWaits.for_socket", lambda *_: True))
+        draw, whole = chance.drawn("answers"), 0
+        for _ in range(1500):
+            data, results = draw_answer(draw), []
+            for read in by_library, by_http_client:
+                try:
+                    results.append(read(Pieces(data, draw)))
+                except http.client.HTTPException:
+                    results.append(None)
+            self.assertEqual(results[0], results[1], data[:300])
+            whole += results[0] is not None
+        self.assertGreater(whole, 500)
+
+
+class Connections(ClusterTest):
+    options = {"nodes": 1}
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.relay = FaultyRelay(self.client.port)
+        self.addCleanup(self.relay.close)
+        self.url = f"http://127.0.0.1:{self.client.port}"
+        self.q = self.enterContext(quorate.Quorate(self.url, timeout=LONG))
+        self.q.put("bank", "k", "x", ttl=3600)
+
+    def in_node(self, program: str, url: str, limit: str = "") -> Any:
+        """Returns what the program prints, as JSON."""
+        start = "import { Line, Quorate } from './quorate.js'; const url = process.argv[1];"
+        return json.loads(subprocess.check_output(
+            ["sh", "-c", f'{limit or ":"}; exec "$@"', "sh", "node", "--input-type=module", "-e",
+             start + program, url], cwd=ROOT / "api/clients/javascript"))
+
+    def test_node_uses_what_the_program_has_set_up_for_fetch(self) -> None:
+        self.assertEqual(self.in_node("""
+            const counts = { own: 0, global: 0, dispatcher: 0 }, { fetch } = globalThis;
+            const counted = (name) => (...given) => { counts[name]++; return fetch(...given); };
+            const readTwice = async (q) => {
+                for (let i = 0; i < 2; i++)
+                    await q.get('bank', 'k', { level: 'eventual' });
+            };
+            await readTwice(new Quorate(url, { fetch: counted('own') }));
+            globalThis.fetch = counted('global');
+            await readTwice(new Quorate(url));
+            globalThis.fetch = fetch;
+            const q = new Quorate(url);
+            for (const name of [1, 2].map((n) => Symbol.for(`undici.globalDispatcher.${n}`))) {
+                const usual = globalThis[name];
+                globalThis[name] = { dispatch(options, handler) {
+                    counts.dispatcher += options.headers['Accept-Encoding'] === 'identity';
+                    return usual.dispatch(options, handler);
+                } };
+            }
+            await readTwice(q);
+            console.log(JSON.stringify(counts));""", self.url),
+                         {"own": 2, "global": 2, "dispatcher": 2 * self.knows_undici()})
+
+    def knows_undici(self) -> bool:
+        return self.in_node("console.log(parseInt(process.versions.undici) || 0)", "-") \
+            in range(5, 9)
+
+    def test_a_fetch_of_the_program_gets_past_broken_answers(self) -> None:
+        self.relay.plan(["answer-lost", "half-head", "half-body", "mixed-up", "gateway"])
+        self.assertEqual(self.in_node("""
+            const q = new Quorate(url, { timeout: 600000, fetch: (...given) => fetch(...given) });
+            console.log(JSON.stringify((await q.get('bank', 'k', { level: 'eventual' })).text()));
+            """, self.relay.url), "x")
+        self.assertEqual(len(self.relay.requests), 6)
+
+    def test_a_program_without_descriptors_is_told_so(self) -> None:
+        self.assertEqual(self.in_node("""
+            const { openSync } = await import('node:fs'), { stdout } = process;
+            await fetch(`${url}/livez`).then((answer) => answer.text());
+            const q = new Quorate(url.replace(/\\d+$/, 'PORT'), { timeout: 2000 });
+            try { for (;;) openSync('/dev/null'); } catch { /* none is left */ }
+            const error = await q.add('bank', 'n').catch((thrown) => thrown);
+            stdout.write(JSON.stringify([error.slug, error.outcome]));
+            """.replace("PORT", str(self.relay.server_port)), self.url, "ulimit -n 99"),
+                         ["too-many-files", "not-applied"])
+        program = ("import os, quorate, resource, sys\n"
+                   "q = quorate.Quorate(sys.argv[1], timeout=0.5)\n"
+                   "resource.setrlimit(resource.RLIMIT_NOFILE, (3, 3))\n"
+                   "try: q.add('bank', 'n')\n"
+                   "except quorate.NotApplied as error: print(error.slug)")
+        self.assertEqual(subprocess.check_output([sys.executable, "-B", "-c", program, self.url],
+                                                 cwd=ROOT / "api/clients/python"),
+                         b"too-many-files\n")
+
+    def test_every_kind_of_call_takes_turns(self) -> None:
+        """Each call needs a connection only while it has its turn."""
+        async def in_tasks(call: Any) -> None:
+            async with quorate.AsyncQuorate(self.url, timeout=LONG) as q:
+                await asyncio.gather(*(call(q, f"turns/{number}") for number in range(140)))
+
+        async def lock(q: Any, key: str) -> None:
+            async with q.lock("bank", "lock/" + key, ttl=600):
+                pass
+
+        add, connect = quorate.Line.add, quorate._Proxy._connect
+        for call, lanes in [
+                (lambda q, key: q.transaction([add("bank", key), add("bank", key + "/")]), 1),
+                (lambda q, key: q.batch([add("bank", key)]), 1), (lock, 2)]:
+            with unittest.mock.patch("quorate._Proxy._connect", autospec=True,
+                                     side_effect=connect) as connected:
+                asyncio.run(in_tasks(call))
+            self.assertLessEqual(connected.call_count, lanes * quorate.CALLS_MAX)
+        self.assertEqual(self.in_node("""
+            let open = 0, most;
+            const q = new Quorate(url, { timeout: 600000, fetch: (...given) => {
+                most = Math.max(most, ++open);
+                return fetch(...given).finally(() => open--);
+            } }), found = [];
+            for (const call of [
+                (key) => q.transaction([Line.add('bank', key), Line.add('bank', `${key}/`)]),
+                (key) => q.batch([Line.add('bank', key)]),
+                (key) => q.entries('social', key).next(),
+                (key) => q.withLock('bank', `lock/${key}`, { ttl: 600000 }, () => {}),
+            ]) {
+                most = 0;
+                await Promise.all(Array.from({ length: 140 }, (_, i) => call(`turns/${i}`)));
+                found.push(most <= (found.length < 3 ? 64 : 128));
+            }
+            console.log(JSON.stringify(found));""", self.url), 4 * [True])
+
+    def test_python_leaves_an_address_that_hangs(self) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as frozen:
+            addresses = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port))
+                         for port in (frozen.getsockname()[1], self.client.port)]
+            with unittest.mock.patch("socket.getaddrinfo", return_value=addresses), \
+                    quorate.Quorate("http://localhost", timeout=3) as q:
+                self.assertEqual(q.get("bank", "k", level="eventual").text, "x")
+
+    def test_a_wrong_clock_of_the_client_changes_no_ttl(self) -> None:
+        with unittest.mock.patch("time.time", return_value=time.time() + 86400):
+            ttls = [self.q.get_many("bank", ["k"])[0].ttl, next(self.q.items("bank", "k"))[1].ttl]
+        ttls += self.in_node("""
+            const q = new Quorate(url, { timeout: 600000 }), { now } = Date;
+            Date.now = () => now() - 86400000;
+            const values = [...await q.getMany('bank', ['k']),
+                (await q.items('bank', 'k').next()).value[1]];
+            console.log(JSON.stringify(values.map(({ ttl }) => ttl / 1000)));""", self.url)
+        for ttl in ttls:
+            self.assertTrue(3000 < ttl < 3602, ttls)
+
+
+if __name__ == "__main__":
+    unittest.main()
