@@ -15,14 +15,14 @@ from unittest import mock
 import destinations
 from cluster import Cluster, die_with_parent, nightly, wait_until
 from command import begin_command, run_unattended
-from own_network import INSIDE, run_inside
+from own_network import inside, outside, run_inside
 
 THERE = "offsite:backups"
 IS_S3 = "QUORATE_TEST_S3" in os.environ
 remote = destinations.s3_remote if IS_S3 else destinations.sftp_remote
 
 
-@unittest.skipIf(INSIDE, "this is that network")
+@outside
 class Outside(unittest.TestCase):
     def test_with_sftp(self) -> None:
         run_inside(self, __file__, "ip link set lo up\n")
@@ -33,7 +33,7 @@ class Outside(unittest.TestCase):
         run_inside(self, __file__, "ip link set lo up; unset AWS_CA_BUNDLE\n", QUORATE_TEST_S3="1")
 
 
-@unittest.skipUnless(INSIDE, "only in a network of its own")
+@inside
 class Destination(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
