@@ -89,7 +89,7 @@ class Fenced(BankTest):
             tokens.append(token)
             if len(tokens) == 2:
                 raise InterruptedError
-            tokens.append(self.q.put("bank", "lock/outbox.fence", b"another worker"))
+            tokens.append(self.q.put("bank", "lock/outbox.fence", b""))  # as another worker does
             tokens.pop(0)
 
         self.q.put("bank", "outbox/p", b"{}")
