@@ -49,6 +49,8 @@ class BehindNginx(unittest.TestCase):
 
     def setUp(self) -> None:
         self.cluster.wait_for_links()
+        # On a busy machine, nginx needs longer for 200 handshakes than a client waits for one.
+        self.enterContext(unittest.mock.patch("quorate.CONNECT_SECONDS", LONG))
 
     def tearDown(self) -> None:
         self.assertEqual(event_loop.take_complaints(), [])
