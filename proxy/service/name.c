@@ -1,7 +1,7 @@
 #include "proxy/service/name.h"
 
 #define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "quorate/hash.h"
 
 /* Any odd number with evenly spread bits gives each namespace its own offset. */
 #define NAMESPACE_STEP UINT64_C(0x9e3779b97f4a7c15)
@@ -11,7 +11,7 @@
 struct quo_name quo_name_of(uint64_t seed, uint32_t ns, struct quo_slice key)
 {
     return (struct quo_name){
-        .hash = XXH3_64bits_withSeed(key.data, key.len, seed) + ns * NAMESPACE_STEP,
+        .hash = quo_hash_with_secret(seed, key) + ns * NAMESPACE_STEP,
         .ns = ns,
         .key = key,
     };

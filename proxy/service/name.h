@@ -12,7 +12,7 @@ struct quo_name {
 };
 
 /* `seed` is random and secret, so that nobody chooses keys that meet in one bucket. Two keys then
- * share a hash only by a chance of 2^-64, so a table that may forget can keep the hash alone. */
+ * share a hash only by a negligible chance, so a table that may forget can keep the hash alone. */
 struct quo_name quo_name_of(uint64_t seed, uint32_t ns, struct quo_slice key);
 
 static inline bool quo_name_equal(const struct quo_name *a, const struct quo_name *b)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "quorate/hash.h"
 
 #define FIRST_BUCKETS 1024u
 
@@ -14,7 +14,7 @@ uint64_t quo_overlay_digest(struct quo_slice bytes)
 
 uint64_t quo_overlay_hash(const struct quo_overlay *overlay, struct quo_slice key)
 {
-    return XXH3_64bits_withSeed(key.data, key.len, overlay->seed);
+    return quo_hash_with_secret(overlay->seed, key);
 }
 
 enum quo_status quo_overlay_init(struct quo_overlay *overlay, uint64_t seed)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "quorate/hash.h"
 
 #define BYTES_PER_BUCKET 256u /* of the limit: about those of a short record with its key */
 #define BUCKETS_MIN 8u
@@ -157,8 +157,7 @@ static void split_bucket(struct quo_cache *cache)
 struct quo_cache_name quo_cache_name(const struct quo_cache *cache, uint8_t space,
                                      struct quo_slice key)
 {
-    return (struct quo_cache_name){XXH3_64bits_withSeed(key.data, key.len, cache->seed + space),
-                                   space, key};
+    return (struct quo_cache_name){quo_hash_with_secret(cache->seed + space, key), space, key};
 }
 
 uint64_t *quo_cache_stamp(struct quo_cache *cache, uint64_t hash)

@@ -167,3 +167,16 @@ TEST(their_bytes_are_bounded)
     assert_int_equal(kept, warm.count);
     assert_in_range(kept, QUO_WARM_BYTES_MAX / (QUO_WARM_RECORD_MAX + 512), QUO_WARM_MAX);
 }
+
+/* With XXH3 alone, these two keys share a hash under about one seed in 60. */
+TEST(no_pair_of_long_keys_is_likely_to_share_a_hash)
+{
+    const uint8_t one[1024] = {[768] = 0x10, 0x04, 0x0a, 0x0a};
+    const uint8_t other[1024] = {[7] = 0x80, [768] = 0x10, 0x04, 0x0a, 0x0a, [775] = 0x80};
+
+    for (uint64_t i = 1; i <= 10000; i++) {
+        const uint64_t seed = i * UINT64_C(0x9e3779b97f4a7c15);
+        assert_true(quo_name_of(seed, 1, quo_slice(one, sizeof one)).hash !=
+                    quo_name_of(seed, 1, quo_slice(other, sizeof other)).hash);
+    }
+}
