@@ -209,6 +209,13 @@ class Plain(TlsTest):
             talk.read_until(lambda: stream.has_ended)
             self.assertEqual(stream.status, 413)
 
+    def test_a_refusal_by_h2o_respects_the_header_table(self):
+        with self.converse() as talk:
+            talk.set((TABLE_SIZE, 0))
+            stream = talk.request("GET", path_of(1), ("a name", "with a space"))
+            talk.read_until(lambda: stream.has_ended)
+            self.assertEqual(stream.status, 400)
+
     def test_frames_of_later_extensions_are_ignored(self):
         with self.converse() as talk:
             for _ in range(100):

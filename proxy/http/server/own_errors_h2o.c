@@ -81,6 +81,8 @@ static void on_setup_ostream(h2o_filter_t *super, h2o_req_t *request, h2o_ostrea
     struct filter *self = (struct filter *)(void *)super;
 
     if (request->_generator != &quo_http_exchange_generator && request->res.status >= 400) {
+        if (request->version >= 0x200)
+            quo_http2_obey_hpack_table_size(request);
         struct replacement *stream =
             (struct replacement *)(void *)h2o_add_ostream(request, sizeof *stream, slot);
 
