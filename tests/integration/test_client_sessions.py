@@ -131,28 +131,53 @@ class Sessions(unittest.TestCase):
             self.assertEqual(q.get("cache", prefix, **SESSION).text, "new")
             self.assertEqual(list(q.elements("social", prefix, **SESSION)), ["new"])
 
-    def test_a_write_is_repeated_only_if_it_is_sure_to_count_once(self) -> None:
+    def test_an_addition_is_repeated_only_if_it_is_sure_to_count_once(self) -> None:
         """The caller may have sent its own Idempotency-Key long ago."""
         relay = FaultyRelay(self.cluster.proxies[0].http_port)
         self.addCleanup(relay.close)
 
         def is_repeated(q: Any, name: str) -> bool:
             relay.plan([])
-            self.assertEqual(len(list(q.entries("social", name, **SESSION))), 1)
+            self.assertEqual(q.counter("social", name, **SESSION), 1)
             return "POST /v1/batch" in "".join(relay.requests)
 
-        entry_id = self.judge.append("social", "original", "x")
-        for name, value, options in [("usual", "x", {}), ("large", 3000 * "x", {}),
-                                     ("given", "x", {"idempotency_key": "k"}),
-                                     ("copied", "x", {"entry_id": entry_id})]:
+        for name, options in [("usual", {}), ("given", {"idempotency_key": "k"})]:
             for prefix, q in self.clients(name, relay.url).items():
                 receipts: list[Any] = []
-                q.append("social", prefix, value, on_receipt=receipts.append, **options, **PASSIVE)
+                q.add("social", prefix, 1, on_receipt=receipts.append, **options, **PASSIVE)
                 self.assertEqual(is_repeated(q, prefix), name == "usual" and not receipts[0].stable)
         q = self.clients("old", relay.url)["old/python/"]
-        q.append("social", "old", "x", **PASSIVE)
+        q.add("social", "old", 1, **PASSIVE)
         with unittest.mock.patch("time.time", return_value=time.time() + 301):
             self.assertFalse(is_repeated(q, "old"))
+
+    def test_a_session_read_never_stores_an_entry_again(self) -> None:
+        """The copy would get another id, and would outlive the entry's deletion or expiry."""
+        *others, holder = self.cluster.nodes
+        clients = self.clients("lone")
+        self.run_only([holder])
+        ids = {prefix: q.append("social", prefix, "x", **PASSIVE) for prefix, q in clients.items()}
+        self.run_only(others)
+        for prefix, q in clients.items():
+            with self.assertRaises(quorate.NotApplied):
+                list(q.entries("social", prefix, timeout=0.5, **SESSION))
+            self.assertEqual(list(self.judge.entries("social", prefix, level="quorum")), [])
+        self.run_only(self.cluster.nodes)
+        for prefix, q in clients.items():
+            self.assertEqual([entry.id for entry in q.entries("social", prefix, **SESSION)],
+                             [ids[prefix]])
+
+    def test_the_node_that_missed_a_checked_entry_does_not_answer_alone(self) -> None:
+        clients = self.clients("missed")
+        self.run_only(self.cluster.nodes[:2])
+        for prefix, q in clients.items():
+            q.append("social", prefix, 3000 * "x", **PASSIVE)
+        for prefix, q in clients.items():
+            self.assertEqual(len(list(q.entries("social", prefix, **SESSION))), 1)
+        self.run_only(self.cluster.nodes[2:])
+        for prefix, q in clients.items():
+            with self.assertRaises(quorate.NotApplied):
+                list(q.entries("social", prefix, timeout=0.5, **SESSION))
 
     def test_no_write_is_forgotten_when_there_are_too_many_to_track(self) -> None:
         *others, holder = self.cluster.nodes

@@ -43,8 +43,8 @@ const HEADER_TOKENS = 16; // session tokens in one request: 4 KB, half of what n
 const COOKIE_TOKENS = 8; // tokens in Session.token: 2 KB, half of what a cookie holds
 const MERGE_TOKENS = 64; // tokens that one request can merge
 const PASSIVE_MAX = 4096; // passive writes that a client keeps track of one by one
-// To confirm an append or addition, a client repeats it, if it is this small and this recent.
-const REPEAT_BYTES = 2048, REPEAT_TIME = 300000;
+const REPEAT_TIME = 300000; // to confirm an addition, a client repeats it, if it is this recent
+const TOKEN_WATERMARK = [18, 28]; // the characters of a token that hold its watermark low-firm
 const AHEAD = 600000; // no genuine token is this far ahead of the clock
 const LOCK_TTL = 10000;
 const LOCK_MARK = 'quorate-lock '; // the value of a lock's key is this and its holder's random name
@@ -68,8 +68,6 @@ const COLLECTIONS = { timelines: ['append', 'entries', 'entry', 'delete-timeline
     sets: ['add-elements', 'remove-elements', 'elements', 'delete-set'] };
 // The answer to one of these has the version of a key, unless it is about a counter of kind crdt.
 const ON_KEYS = ['get', 'counter', 'put', 'delete', 'patch', 'add'];
-// These members make two appends or additions the same write.
-const REPEATED = ['op', 'by', 'value', 'base64', 'content-type', 'ttl', 'expires', 'id'];
 const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // elements in one request, and bytes in one element
 
 const LEVELS = ['eventual', 'session', 'bounded', 'quorum', 'strong', 'all']; // the weakest first
@@ -815,8 +813,9 @@ class SessionState {
         }
         this.#fullTokens.replace(isBound ? call.tokens : [], [token]);
         const [name] = request.names ? [] : recordsOf(request) ?? [];
+        const key = call.isKeyGiven ? undefined : call.key;
         if (name && (request.isWrite || !request.path.startsWith('/v1/timelines/')))
-            this.#bind(name, lineOf(request), call.isKeyGiven ? undefined : call.key, answer, call);
+            this.#bind(name, lineOf(request, answer), key, answer, call);
         // What it has seen concerns other names too, or the order of later appends.
         else if (request.isWrite || answer.status < 400)
             this.tokens.replace([], [token]);
@@ -825,7 +824,7 @@ class SessionState {
     /* Takes the tokens out of the answers. */
     learnFromLines(lines, answers, sent, isBound, call) {
         const found = answers.map((one, place) => ({ line: lines[place], status: one.status,
-            told: one['consistency-receipt'], token: one['session-token'],
+            told: one['consistency-receipt'], token: one['session-token'], id: one.document?.id,
             get receipt() { return receiptOf(this.told); },
         })).filter(({ line, told, token }) => token && !isWeakRead(line, told));
         answers.forEach((one) => delete one['session-token']);
@@ -840,8 +839,7 @@ class SessionState {
         this.#fullTokens.replace(isBound ? covered : [], got);
         for (const one of found) {
             const { members, isKeyGiven } = one.line;
-            const line = Object.fromEntries(REPEATED.filter((name) => name in members)
-                .map((name) => [name, members[name]]));
+            const line = { op: members.op, by: members.by, id: one.id };
             this.#bind(one.line.record(), line, isKeyGiven ? undefined : members['idempotency-key'],
                 one, call);
         }
@@ -857,9 +855,13 @@ class SessionState {
     #bind(name, line, key, { status, receipt }, call) {
         const proofs = this.#bound.get(name) ?? new Map();
         let label = null, proof = null;
-        if ((line.op === 'append' && status === 201) || (line.op === 'add' && status === 204)) {
-            // An append with an id is not remembered, and would restore an entry that was deleted.
-            if (key && !line.id && JSON.stringify(line).length < REPEAT_BYTES) {
+        if (line.op === 'append' && status === 201 && receipt?.version) {
+            // It is not repeated: nodes that missed it would store it anew, even if it was deleted.
+            label = line.id;
+            proof = { line: { op: 'entry', id: label, 'if-none-match': '*' },
+                version: receipt.version };
+        } else if (line.op === 'add' && status === 204) {
+            if (key) {
                 label = key;
                 proof = { line: { ...line, 'idempotency-key': key },
                     began: Date.now() - (performance.now() - call.began) };
@@ -2754,14 +2756,13 @@ function recordsOf(part) {
         `${encode(part.namespace)}/${kind in COLLECTIONS ? kind : 'kv'}/${encode(one)}`) ?? null;
 }
 
-/* Returns the members that tell what a request does, as a line of a batch has them. */
-function lineOf({ method, path, query, headers, body, isWrite }) {
+/* Returns the members that tell what a request did, as a line of a batch has them. */
+function lineOf({ method, path, body, isWrite }, answer) {
     const kind = path.split('/')[2];
     if (kind === 'counters' && path.endsWith(':add'))
         return { op: 'add', by: JSON.parse(body).by };
-    if (kind === 'timelines' && method === 'POST')
-        return packed({ op: 'append', value: body.subarray(0, REPEAT_BYTES), ...query,
-            'content-type': headers['Content-Type'] });
+    if (kind === 'timelines' && answer.status === 201)
+        return { op: 'append', id: jsonOf(answer).id };
     return { op: kind === 'kv' || !isWrite ? method.toLowerCase() : 'other' };
 }
 
@@ -2769,6 +2770,11 @@ function isProved(proof, answer) {
     const receipt = receiptOf(answer['consistency-receipt']);
     if (!receipt?.level || !receipt.version || !answer['session-token'])
         return false;
+    if (proof.line.op === 'entry') {
+        // A proxy of 0.6.0 notes no entry in the token, whose watermark then stays zero.
+        const isNoted = /[^A]/.test(answer['session-token'].slice(...TOKEN_WATERMARK));
+        return receipt.version >= proof.version && receipt.stable && isNoted;
+    }
     // A newer version that no quorum has may still be undone.
     return !proof.version ? answer.status < 300 :
         receipt.version === proof.version || (receipt.version > proof.version && receipt.stable);

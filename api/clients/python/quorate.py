@@ -85,8 +85,8 @@ HEADER_TOKENS = 16  # session tokens in one request: 4 KB, half of what nginx ac
 COOKIE_TOKENS = 8  # tokens in Session.token: 2 KB, half of what a cookie holds
 MERGE_TOKENS = 64  # tokens that one request can merge
 PASSIVE_MAX = 4096  # passive writes that a client keeps track of one by one
-# To confirm an append or addition, a client repeats it, if it is this small and this recent.
-REPEAT_BYTES, REPEAT_SECONDS = 2048, 300.0
+REPEAT_SECONDS = 300.0  # to confirm an addition, a client repeats it, if it is this recent
+TOKEN_WATERMARK = slice(18, 28)  # the characters of a token that hold its watermark low-firm
 AHEAD_SECONDS = 600  # no genuine token is this far ahead of the clock
 LOCK_SECONDS = 10.0
 LOCK_MARK = b"quorate-lock "  # the value of a lock's key is this and its holder's random name
@@ -137,8 +137,6 @@ COLLECTIONS = {**dict.fromkeys(("append", "entries", "entry", "delete-timeline")
                                "set")}
 # The answer to one of these has the version of a key, unless it is about a counter of kind crdt.
 ON_KEYS = {"get", "counter", "put", "delete", "patch", "add"}
-# These members make two appends or additions the same write.
-REPEATED = {"op", "by", "value", "base64", "content-type", "ttl", "expires", "id"}
 PASSIVE = "session=passive"  # with this preference, a token records a write without delaying it
 JSON = json.JSONEncoder(allow_nan=False, ensure_ascii=False)
 PATCH_TYPE = {"Content-Type": "application/merge-patch+json"}
@@ -491,15 +489,13 @@ class _Request:
         return [(self.namespace, {"timelines": "timeline", "sets": "set"}.get(kind), key)
                 for key in keys]
 
-    def as_line(self) -> Dict[str, Any]:
-        """Returns the members that tell what the request does, as a line of a batch has them."""
+    def as_line(self, answer: _Answer) -> Dict[str, Any]:
+        """Returns the members that tell what the request did, as a line of a batch has them."""
         kind = self.path.split("/")[2]
         if self.path.endswith(":add") and kind == "counters":
-            return {"op": "add", **json.loads(self.body or b""), **self.query}
-        if self.method == "POST" and kind == "timelines" and self.is_write:
-            return _packed({"op": "append", "value": (self.body or b"")[:REPEAT_BYTES],
-                            **self.query,
-                            **{name.lower(): value for name, value in self.headers.items()}})
+            return {"op": "add", **json.loads(self.body or b"")}
+        if kind == "timelines" and answer.status == 201:
+            return {"op": "append", "id": answer.json()["id"]}
         return {"op": self.method.lower() if kind == "kv" or not self.is_write else "other"}
 
     def attempt(self, left: float) -> Tuple[str, float]:
@@ -2288,8 +2284,9 @@ class _Tokens:
 
 @dataclasses.dataclass(frozen=True)
 class _Proof:
-    """A line of a batch that makes a passive write known to the session. It either reads a key and
-    has to find this `version`, or repeats a write that began at the time `began`."""
+    """A line of a batch that makes a passive write known to the session. It either reads a key or
+    an entry and has to find this `version`, or repeats an addition that began at the time `began`.
+    An append is never repeated: nodes that missed it would store it anew, even if it was deleted."""
 
     line: Mapping[str, Any]
     version: str = ""
@@ -2301,6 +2298,10 @@ class _Proof:
             return False
         if not self.version:
             return bool(answer["status"] < 300)
+        if self.line["op"] == "entry":
+            # A proxy of 0.6.0 notes no entry in the token, whose watermark then stays zero.
+            is_noted = answer["session-token"][TOKEN_WATERMARK].strip("A") != ""
+            return receipt.version >= self.version and receipt.stable and is_noted
         # A newer version that no quorum has may still be undone.
         return receipt.version == self.version or receipt.version > self.version and receipt.stable
 
@@ -2320,7 +2321,8 @@ class _SessionState:
         self.tokens = _Tokens(self._client, tokens or [])
         self._full_tokens = _Tokens(self._client, [])
         self._copied: List[str] = []  # the `tokens` as they were last added to the full ones
-        # A proof is filed under its Idempotency-Key, or "". None stands for a write that has none.
+        # A proof is filed under its entry's id, its Idempotency-Key, or "". None stands for a write
+        # that has no proof.
         self._bound: Dict[_Name, Dict[Optional[str], Optional[_Proof]]] = {}
         self._proof_count = 0
         self._loss: Optional[QuorateError] = None
@@ -2460,8 +2462,8 @@ class _SessionState:
             self._full_tokens.replace(call.tokens if is_bound else [], [token])
             if len(names) == 1 and request.names is None and \
                     (request.is_write or names[0][1] != "timeline"):
-                self._bind(names[0], request.as_line(), None if call.is_key_given else call.key,
-                           answer.status, receipt, call)
+                self._bind(names[0], request.as_line(answer),
+                           None if call.is_key_given else call.key, answer.status, receipt, call)
             elif request.is_write or answer.status < 400:
                 # What it has seen concerns other names too, or the order of later appends.
                 self.tokens.replace([], [token])
@@ -2470,7 +2472,7 @@ class _SessionState:
                          is_bound: bool, call: _Call) -> None:
         """Takes the tokens out of the answers."""
         got = [one.pop("session-token", "") for one in answers]
-        found = [(line, one["status"], _receipt(one.get("consistency-receipt")), token)
+        found = [(line, one, _receipt(one.get("consistency-receipt")), token)
                  for line, one, token in zip(lines, answers, got)
                  if token and not _is_weak_read(line, one.get("consistency-receipt", ""))]
         if not found:
@@ -2484,10 +2486,12 @@ class _SessionState:
             return
         with self._client._cluster.lock:
             self._full_tokens.replace(sent if is_bound else [], got)
-            for line, status, receipt, _ in found:
-                members = {name: line.members[name] for name in REPEATED & line.members.keys()}
+            for line, one, receipt, _ in found:
+                members = {name: line.members[name] for name in {"op", "by"} & line.members.keys()}
+                if one["status"] == 201 and members["op"] == "append":
+                    members["id"] = one["document"]["id"]
                 key = None if line.is_key_given else line.members.get("idempotency-key")
-                self._bind(line.record(), members, key, status, receipt, call)
+                self._bind(line.record(), members, key, one["status"], receipt, call)
 
     def _is_passive_write(self, part: _Part, receipt: Optional[Receipt]) -> bool:
         return self.is_passive and part.is_write and bool(part.namespace) and \
@@ -2500,9 +2504,11 @@ class _SessionState:
         operation, version = line.get("op"), receipt.version if receipt else None
         label: Optional[str] = None
         proof = None
-        if operation == "append" and status == 201 or operation == "add" and status == 204:
-            # An append with an id is not remembered, and would restore an entry that was deleted.
-            if key and "id" not in line and len(_json(line)) < REPEAT_BYTES:
+        if operation == "append" and status == 201 and version:
+            label = line["id"]
+            proof = _Proof({"op": "entry", "id": label, "if-none-match": "*"}, version)
+        elif operation == "add" and status == 204:
+            if key:
                 began = time.time() - call.timeout + (call.end - time.monotonic())
                 label, proof = key, _Proof({**line, "idempotency-key": key}, began=began)
         elif operation in ON_KEYS and name[1] is None and version and status < 500:

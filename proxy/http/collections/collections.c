@@ -35,6 +35,9 @@ static void on_entry_read_or_deleted(void *context, const struct quo_response *r
     if (!quo_http_exchange_resume(exchange, &response->receipt))
         return;
     quo_answer_for_timeline_entry(CASE_OF(exchange), response, &http->answer);
+    if (exchange->in_session &&
+        (response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT))
+        quo_session_record_entry(&exchange->token, response);
     record_and_reply(exchange, response, response->receipt.version.hlc);
 }
 

@@ -93,6 +93,14 @@ void quo_session_record_collection(struct quo_token *token, const struct quo_res
         token->holders = holders;
 }
 
+/* An entry that is not firm is left out, as in a page, or the session would depend on one node
+ * whenever it met a write in progress. */
+void quo_session_record_entry(struct quo_token *token, const struct quo_response *response)
+{
+    if (response->receipt.stable && !quo_version_is_none(response->receipt.version))
+        quo_token_cover(token, COLLECTIONS_HLC, true, response->receipt.placement);
+}
+
 /* The key is not listed, since its replicas may have only an intent yet. No earlier entry of it may
  * stay listed either, or a read would take that for all that it needs. */
 void quo_session_record_batch_line(struct quo_token *token, const struct quo_response *response)
