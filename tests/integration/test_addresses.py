@@ -9,7 +9,7 @@ import socket
 import unittest
 
 from cluster import Cluster
-from own_network import INSIDE, run_inside
+from own_network import inside, outside, run_inside
 
 HOSTS = "127.0.0.1 localhost\n::1 localhost ip6-localhost\n"
 # As on many machines: IPv4 for all, IPv6 for this machine alone.
@@ -22,7 +22,7 @@ mount --bind "$folder/hosts" /etc/hosts
 WITHOUT_IPV6 = "ip address delete ::1/128 dev lo\n"
 
 
-@unittest.skipIf(INSIDE, "this is the network of a case")
+@outside
 class Localhost(unittest.TestCase):
     def test_with_both_addresses(self):
         run_inside(self, __file__, NETWORK, hosts=HOSTS)
@@ -31,7 +31,7 @@ class Localhost(unittest.TestCase):
         run_inside(self, __file__, NETWORK + WITHOUT_IPV6, hosts=HOSTS)
 
 
-@unittest.skipUnless(INSIDE, "only in a network of its own")
+@inside
 class Inside(unittest.TestCase):
     def test_all_addresses_are_served_and_tried(self):
         found = socket.getaddrinfo("localhost", None, type=socket.SOCK_STREAM)

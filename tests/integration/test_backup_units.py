@@ -7,12 +7,12 @@ import unittest
 from client import ROOT
 from cluster import wait_until
 from machines import Machines, call, why_impossible
-from own_network import INSIDE, run_inside
+from own_network import inside, outside, run_inside
 
 STATE = "/var/lib/quorate-backup"
 
 
-@unittest.skipIf(INSIDE, "this is where the machine is")
+@outside
 class Outside(unittest.TestCase):
     def test_in_a_network_of_its_own(self):
         if why_impossible():
@@ -20,7 +20,7 @@ class Outside(unittest.TestCase):
         run_inside(self, __file__, "")
 
 
-@unittest.skipUnless(INSIDE, "this needs a network of its own")
+@inside
 class Units(unittest.TestCase):
     def setUp(self):
         machines = Machines(folder := self.enterContext(tempfile.TemporaryDirectory()), 1)

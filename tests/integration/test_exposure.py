@@ -9,7 +9,7 @@ import re
 import unittest
 
 from cluster import Cluster, wait_until
-from own_network import INSIDE, run_inside
+from own_network import inside, outside, run_inside
 from test_connections import metric
 from test_links import SecurableCluster
 from test_tls import Certificates
@@ -26,7 +26,7 @@ def is_open(proxy):
     return {name for name in WARNINGS if metric(proxy, f'quo_open{{warning="{name}"}}')}
 
 
-@unittest.skipIf(INSIDE, "this is the network of a case")
+@outside
 class Loopback(unittest.TestCase):
     def test_nothing_is_said(self):
         with Cluster(nodes=1) as cluster:
@@ -60,7 +60,7 @@ class Loopback(unittest.TestCase):
         run_inside(self, __file__, "ip link set lo up\n")
 
 
-@unittest.skipUnless(INSIDE, "only in a network of its own")
+@inside
 class Public(unittest.TestCase):
     def test_what_is_open_is_said_once(self):
         everywhere = 'listen : { host = "0.0.0.0"; };'

@@ -12,7 +12,7 @@ from typing import Iterator
 import test_manual_archive
 from cluster import ROOT, wait_until
 from machines import why_impossible
-from own_network import INSIDE, run_inside
+from own_network import outside, run_inside
 from test_manual import block, inline
 from test_three_machines import Site
 
@@ -47,7 +47,7 @@ done
 """
 
 
-@unittest.skipIf(INSIDE, "this is where the machines are")
+@outside
 class Outside(unittest.TestCase):
     def test_in_a_network_of_their_own(self) -> None:
         if why_impossible():

@@ -9,7 +9,7 @@ import unittest
 from client import new_key
 from cluster import Cluster, wait_until
 from command import run_command
-from own_network import INSIDE, run_inside
+from own_network import inside, outside, run_inside
 from test_status import await_trouble
 
 MIB = 1 << 20
@@ -23,13 +23,13 @@ SETTINGS = f"write_buffer_bytes = {MIB}; disk_reserve_bytes = {90 * MIB};"
 JSON = {"Content-Type": "application/json"}
 
 
-@unittest.skipIf(INSIDE, "the small disk is here")
+@outside
 class FullDisks(unittest.TestCase):
     def test_a_small_disk(self):
         run_inside(self, __file__, DISK)
 
 
-@unittest.skipUnless(INSIDE, "only with a small disk")
+@inside
 class Inside(unittest.TestCase):
     def quorate(self, *words):
         run_command(self.cluster.proxies[0], *words, status=0)

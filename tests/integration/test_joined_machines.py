@@ -15,7 +15,7 @@ import yaml
 import other_systems
 from cluster import ROOT, wait_until
 from machines import why_impossible
-from own_network import INSIDE, run_inside
+from own_network import outside, run_inside
 from test_five_commands import COMPUTER, WithSsh, under
 from test_manual import block
 
@@ -29,7 +29,7 @@ add chain inet wall in { type filter hook input priority 0; }
 add rule inet wall in iif eth0 tcp dport { 7101, 7201, 7443 } drop'"""
 
 
-@unittest.skipIf(INSIDE, "this is where the machines are")
+@outside
 class Outside(unittest.TestCase):
     def test_in_a_network_of_their_own(self) -> None:
         other_systems.require("prometheus", "nft")

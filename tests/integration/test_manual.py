@@ -9,7 +9,7 @@ import unittest
 
 from cluster import ROOT, wait_until
 from machines import why_impossible
-from own_network import INSIDE, run_inside
+from own_network import outside, run_inside
 from test_three_machines import REPLICAS, SERVICES, Site, commands_of
 
 DOCS = ROOT / "deploy" / "docs"
@@ -45,7 +45,7 @@ def inline(page, start):
     return re.search(rf"`({re.escape(start)}[^`]*)`", (DOCS / f"{page}.md").read_text())[1]
 
 
-@unittest.skipIf(INSIDE, "this is where the machines are")
+@outside
 class Outside(unittest.TestCase):
     def test_no_block_is_left_out(self):
         typed = re.findall(r'block\("([\w-]+)", "([^"]+)"\)', "".join(

@@ -8,13 +8,13 @@ import unittest
 
 import test_manual
 from machines import why_impossible
-from own_network import INSIDE, run_inside
+from own_network import outside, run_inside
 from test_archive import make_archive
 from test_manual import block
 from test_three_machines import Site
 
 
-@unittest.skipIf(INSIDE, "this is where the machines are")
+@outside
 class Outside(unittest.TestCase):
     def test_in_a_network_of_their_own(self):
         if why_impossible():

@@ -7,7 +7,7 @@ import unittest
 
 from cluster import Cluster, wait_until
 from command import run_unattended
-from own_network import INSIDE, run_inside
+from own_network import inside, outside, run_inside
 
 MIB = 1 << 20
 DISK = """
@@ -17,13 +17,13 @@ mount -t tmpfs -o size=24m tmpfs "$folder"
 SETTINGS = f"write_buffer_bytes = {MIB}; disk_reserve_bytes = {MIB};"
 
 
-@unittest.skipIf(INSIDE, "the small disk is here")
+@outside
 class Room(unittest.TestCase):
     def test_a_small_disk(self):
         run_inside(self, __file__, DISK)
 
 
-@unittest.skipUnless(INSIDE, "only with a small disk")
+@inside
 class Inside(unittest.TestCase):
     def test_a_node_with_too_little_room_is_refused(self):
         with Cluster(node_settings=SETTINGS) as cluster:

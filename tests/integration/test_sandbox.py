@@ -8,12 +8,12 @@ import time
 import unittest
 
 from cluster import ROOT, Cluster
-from own_network import INSIDE, run_inside
+from own_network import inside, outside, run_inside
 
 HIDDEN = "mount -t proc -o subset=pid,hidepid=invisible proc /proc\nip link set lo up\n"
 
 
-@unittest.skipIf(INSIDE, "this is the sandbox")
+@outside
 @unittest.skipIf(os.geteuid() != 0, "only root can hide parts of /proc")
 class Sandbox(unittest.TestCase):
     def test_as_in_the_services(self):
@@ -28,7 +28,7 @@ def start_of(process):
     return int(re.search(r"(?m)^process_start_time_seconds (\d+)$", text)[1])
 
 
-@unittest.skipUnless(INSIDE, "only in the sandbox")
+@inside
 class Inside(unittest.TestCase):
     def test_the_start_of_a_process_is_known(self):
         self.assertFalse(pathlib.Path("/proc/stat").exists())

@@ -15,7 +15,7 @@ from typing import Callable, Iterator
 
 from cluster import BIN, ROOT, wait_until
 from machines import Machines, why_impossible
-from own_network import INSIDE, run_inside
+from own_network import inside, outside, run_inside
 from releases import call
 
 PAGE = ROOT / "deploy" / "docs" / "by-hand.md"
@@ -71,7 +71,7 @@ def as_next_release(tree: pathlib.Path) -> None:
         settings.write_text(settings.read_text() + "# The next release.\n")
 
 
-@unittest.skipIf(INSIDE, "this is where the machines are")
+@outside
 class ThreeMachines(unittest.TestCase):
     def test_in_a_network_of_their_own(self) -> None:
         if why_impossible():
@@ -79,7 +79,7 @@ class ThreeMachines(unittest.TestCase):
         run_inside(self, __file__, "ip link set lo up\n")
 
 
-@unittest.skipUnless(INSIDE, "only in a network of its own")
+@inside
 class Site(unittest.TestCase):
     """Machines on which an operator types what the manual says."""
     count = 4

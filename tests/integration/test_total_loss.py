@@ -12,7 +12,7 @@ import unittest
 from cluster import BIN, ROOT, wait_until
 from destinations import ADDRESS, PASSWORD, S3_SERVER, USER, fetch_s3_server
 from machines import why_impossible
-from own_network import INSIDE, run_inside
+from own_network import outside, run_inside
 from test_five_commands import under
 from test_manual import block
 from test_three_machines import Site, make_packages
@@ -32,7 +32,7 @@ print(json.dumps({name: {key: int(value.text) for key, value in db.items(name)}
 """
 
 
-@unittest.skipIf(INSIDE, "this is where the machines are")
+@outside
 class Outside(unittest.TestCase):
     def test_in_a_network_of_their_own(self) -> None:
         if why_impossible():

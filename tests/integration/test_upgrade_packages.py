@@ -10,7 +10,7 @@ import releases
 import test_three_machines
 from cluster import BIN, ROOT, wait_until
 from machines import why_impossible
-from own_network import INSIDE, run_inside
+from own_network import outside, run_inside
 from releases import LAST, call
 from test_three_machines import PAGE, commands_of, make_packages
 
@@ -23,7 +23,7 @@ WRITER = f"""systemd-run --unit writer sh -c 'n=0; while n=$$((n + 1)); do
 done >/root/written'"""
 
 
-@unittest.skipIf(INSIDE, "this is where the machines are")
+@outside
 class Outside(unittest.TestCase):
     def test_in_a_network_of_their_own(self):
         why = why_impossible() or releases.why_impossible(FullStop.former)
