@@ -35,7 +35,7 @@ class Watch(unittest.TestCase):
         self.enterContext(mock.patch.multiple(
             watching, LISTED_MAX=2, Library=lambda *_: self, connect=mock.MagicMock(),
             list_namespaces=lambda _: {"namespaces": [{"name": "n", "read": "eventual"}]}))
-        args = argparse.Namespace(prefix=True, level=level, max_stale=None, url=None)
+        args = argparse.Namespace(prefix=True, level=level, max_stale=None, url=None, r=None)
         changes = watching.Watcher(mock.Mock(), args, "n", b"").changes()
         return [(name, value and value.etag) for name, value in islice(changes, count)]
 
