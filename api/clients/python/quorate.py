@@ -2286,7 +2286,7 @@ class _Tokens:
 class _Proof:
     """A line of a batch that makes a passive write known to the session. It either reads a key or
     an entry and has to find this `version`, or repeats an addition that began at the time `began`.
-    An append is never repeated: nodes that missed it would store it anew, even if it was deleted."""
+    An append is never repeated: nodes that missed it would store it anew, even once deleted."""
 
     line: Mapping[str, Any]
     version: str = ""
