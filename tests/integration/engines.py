@@ -106,7 +106,7 @@ class EngineTest(unittest.TestCase):
             "root/there/*/*/*/*/manifest.json")}) >= 3, 400, "each container has sent a backup")
 
     def use_bank(self, url: str, transfers: int) -> dict[str, int]:
-        """Returns the accounts afterwards, as a client with shop.token and trusted.pem sees them."""
+        """Returns the accounts afterwards, read with shop.token and trusted.pem."""
         accounts = json.loads(self.type(f"python3 -c {shlex.quote(CLIENT)} {url} {transfers}"))
         self.assertEqual(sum(accounts.values()), 0)
         return dict(accounts)
