@@ -154,6 +154,12 @@ class Backups(ClusterTest):
         self.back_up("white", "--copy-keep=2ms", keep="1ms")
         self.assertNotIn(first, self.bucket.backups())
 
+    def test_local_backups_go_on_when_the_destination_is_taken_out(self) -> None:
+        job = [*self.job[:3], "--keep=1d", "--copy-keep=14d"]
+        for words in job, [*job, "--copy-to=none"]:
+            self.assertIn("has no effect", self.quorate(*words))
+        self.assertEqual(len(list(self.local.glob("*Z/manifest.json"))), 2)
+
     def test_no_command_takes_one_cluster_for_another(self) -> None:
         self.quorate("put", "bank/ada", "100")
         self.job.append("--namespace=bank")

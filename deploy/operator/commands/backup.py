@@ -122,7 +122,8 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
     if args.copy_to and not args.keep:
         raise Misuse("--copy-to is for a directory of backups; add --keep")
     if args.copy_keep and args.copy_to in (None, "none"):
-        raise Misuse("--copy-keep is for a destination; add --copy-to")
+        # The cluster file may have lost its destination, which must not end the local backups.
+        warn("--copy-keep has no effect, because there is no destination; --copy-to names one")
     if is_remote(args.directory) and not re.search(r"\d:\d", args.directory):  # not a time of day
         warn(f"{args.directory} is a local directory here; --copy-to names a destination")
     made = run_job(client, args)
