@@ -139,7 +139,8 @@ class Random(GuardedTest):
         self.source = self.connect(self.first)
         self.interrupt_backups()
         target = self.enterContext(GuardedCluster(nodes=1, namespaces=[
-            {"id": number, "name": kind, "kind": kind} for number, kind in enumerate(KINDS, 1)]))
+            {"id": number, "name": kind, "kind": kind, "timeout_ms": 10000}
+            for number, kind in enumerate(KINDS, 1)]))
         for kind in KINDS:
             self.interrupt_restores(target.proxies[0], kind)
 
@@ -168,6 +169,9 @@ class TwoRestores(unittest.TestCase):
         return run
 
     def test_only_one_runs_and_a_frozen_one_writes_nothing_more(self) -> None:
+        # This one claims minutes ahead, which must not let the frozen one keep others out so long.
+        self.client.delete("key-1", namespace="default")
+        run_command(self.proxy, "--timeout=300", *self.words[1:3], "--merge", status=0)
         first = self.begin_held_up()
         self.assertIn("another restore is running in this cluster",
                       run_command(self.proxy, *self.words, status=1).stderr)
@@ -193,6 +197,36 @@ class TwoRestores(unittest.TestCase):
         self.assertEqual(self.client.get("key-1").status, 404)
         run_command(self.proxy, *self.words, "--only-missing", status=0)
         self.assertEqual(self.client.get("key-1").body, b"old")
+
+
+class HalfDone(GuardedTest):
+    def test_what_came_before_an_interrupted_restore_does_not_pass_for_its_end(self) -> None:
+        """First the cluster has one of the tokens already, and then it is filled a second time."""
+        self.begin(GuardedCluster(nodes=1))
+        folder = self.cluster.folder
+        self.enterContext(mock.patch.dict(os.environ, XDG_STATE_HOME=str(folder)))
+        (folder / "token").write_text(self.quorate("token", "add", "shop", "--write=cache").stdout)
+        for key in "a", "b":
+            self.quorate("put", f"cache/{key}", "old")
+        self.quorate("backup", folder / "saved")
+        # With only this kind, no restore has to wait for one that was killed.
+        self.begin(GuardedCluster(nodes=1, namespaces=[
+            {"id": 1, "name": "cache", "kind": "lww", "timeout_ms": 10000}]))
+        self.quorate("token", "add", "shop", "--write=cache", "--token-file", folder / "token")
+        words = "restore", folder / "saved", "--namespace=cache", "--tokens"
+        (fences := folder / "quorate/fences").mkdir(parents=True)
+        for _ in range(2):
+            os.mkfifo(pipe := fences / f"{self.cluster.cluster_id}-cache")
+            with begin_command(self.first, "-H", f"Authorization: Bearer {ADMIN}", *words) as run, \
+                    open(pipe, "w"):
+                run.kill()  # It is reading that pipe, just before its first write.
+            pipe.unlink()
+            self.quorate("put", "cache/a", "old")
+            self.quorate(*words)
+            self.assertEqual(self.quorate("get", "cache/b").stdout, "old")
+            self.quorate("del", "cache/b")
+            self.assertIn("cache lacks", self.quorate(*words, status=3).stderr)
+            self.quorate("del", "cache/a")
 
 
 if __name__ == "__main__":

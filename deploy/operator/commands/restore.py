@@ -27,7 +27,7 @@ from copies.taking import tell
 from copies.tokens import SavedTokens
 from copies.verdict import Evidence, Finding, conclude, judge_entries
 from tables.lines import Item, is_over, read_lines
-from terminal.progress import Progress, amount, quantity
+from terminal.progress import Progress, amount, quantity, warn
 from terminal.streams import interruptible
 
 MERGE = ("restore into an empty namespace, or add --merge: the backup's keys are then overwritten, "
@@ -258,29 +258,40 @@ class Restore:
                              **dict.fromkeys(damaged, (Finding.INCOMPLETE, "it is damaged, so an "
                                                        "earlier backup was restored"))})
 
-    def _has_let_clients_in(self) -> bool:
-        """The tokens show this even to another machine, unless they are the cluster's own."""
-        return self._journal.has("ended", self._job) or self._args.tokens and \
-            all(one.origin != self._journal.cluster for one in self._sources) and \
-            self._tokens.are_in_use(find_proxy(self._connections))
+    def _find_added_tokens(self) -> List[str]:
+        """They show even to another machine that clients were let in, unless they are the cluster's
+        own, or were there before an interrupted run began."""
+        if not self._args.tokens or any(one.origin == self._journal.cluster
+                                        for one in self._sources):
+            return []
+        return self._tokens.find_known(find_proxy(self._connections))
 
     def _restore_data(self, listed: Dict[str, Any]) -> Evidence:
-        is_in_use = is_plain(self._args) and self._has_let_clients_in()
+        tokens = self._find_added_tokens()
+        is_in_use = is_plain(self._args) and (
+            self._journal.has("ended", self._job) or
+            bool(tokens) and not self._journal.has("writing", self._job, tokens))
         with temporary_database() as database:
             try:
                 plan = plan_restore(self._connections, listed["namespaces"], self._choice.chains,
                                     self._args, database)
                 if is_in_use:
                     leave_out_all(self._connections, plan)
-            except NotEmpty:
+            except NotEmpty as found:
                 if not (is_in_use and self._args.tokens):
                     raise
+                warn(str(found).partition("\n")[0])
                 return {"the data": (Finding.NOT_CHECKED, CHANGED)}
             for archive in self._sources if is_plain(self._args) else []:
                 self._journal.note("begun", archive.origin, self._args.into)
+            # If emptied namespaces are filled again, what they lack meanwhile was not deleted.
+            if is_in_use and not any(present.is_all for _, _, present in plan):
+                self._journal.forget("ended", self._job)
+                self._journal.note("writing", self._job, tokens)
             self._send(listed, plan)
         self._lease.extend()
         self._journal.note("ended", self._job)
+        self._journal.forget("writing", self._job, tokens)
         return {}
 
     def _send(self, listed: Dict[str, Any], plan: Plan) -> None:

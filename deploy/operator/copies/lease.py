@@ -43,6 +43,7 @@ class Lease:
         self._number = secrets.randbits(62) + STILL_HELD + 1
         self._offset = (read_clock(connections) or time.time()) - time.time()
         self._rounds: Dict[int, int] = {}  # These are the slots that it holds.
+        self._next_rounds: Dict[int, int] = {}  # These are the ones that it had too early.
         self._needed_until = 0.0
         self._lock, self._has_ended = threading.Lock(), threading.Event()
 
@@ -83,6 +84,10 @@ class Lease:
                 break
             self._rounds[slot] = found
             if found == 0 and slot > first:
+                # That may be minutes ahead, and nobody should wait so long if this run is killed.
+                for early in range(slot, int(self._now() // SLOT_SECONDS) + 1, -1):
+                    self._is_first(f"{early}-{self._rounds[early]}-end", GIVEN_BACK)
+                    self._next_rounds[early] = self._rounds.pop(early) + 1
                 return True
         return False
 
@@ -136,11 +141,12 @@ class Lease:
                 return
             last, now = max(self._rounds), self._now()
             for slot in range(last + 1, math.ceil(max(until, now + SLOT_SECONDS) / SLOT_SECONDS)):
+                count = self._next_rounds.get(slot, 0)
                 if now - last * SLOT_SECONDS > MEMORY_SECONDS / 2 or \
-                        not self._is_first(f"{slot}-0", self._number):
+                        not self._is_first(f"{slot}-{count}", self._number):
                     raise Overtaken("this restore has stood still for so long that another one may "
                                     "have run, so it writes nothing more")
-                self._rounds[slot] = 0
+                self._rounds[slot] = count
 
     def keep(self, until: float) -> None:
         """Keeps it beyond its block, for a write that was given up and may still arrive."""

@@ -75,9 +75,10 @@ class SavedTokens:
                           "--tokens. Then add each with quorate token add --token-file.")
         ask_for_tokens(client)
 
-    def are_in_use(self, client: Client) -> bool:
+    def find_known(self, client: Client) -> List[str]:
+        """Returns the hashes of those that the cluster has."""
         known = {one["sha256"] for one in ask_for_tokens(client)["tokens"]}
-        return any(one["sha256"] in known for one in self._tokens)
+        return sorted(known.intersection(one["sha256"] for one in self._tokens))
 
     def tell_missing(self, client: Client) -> None:
         with contextlib.suppress(Failure):  # Without the right grant, there is no telling.

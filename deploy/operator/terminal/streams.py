@@ -12,6 +12,7 @@ import select
 import signal
 import sys
 import threading
+import time
 from typing import Any, Dict, Iterator, Optional
 
 NAMES = ("standard input", "standard output", "standard error")
@@ -100,7 +101,9 @@ def hang_up_with_reader() -> None:
         output = select.poll()
         output.register(1, select.POLLERR | select.POLLHUP)
         output.poll()
-        os.kill(os.getpid(), signal.SIGHUP)
+        while True:  # Python misses a signal that comes just before a call begins to wait.
+            os.kill(os.getpid(), signal.SIGHUP)
+            time.sleep(1)
 
     threading.Thread(target=watch, daemon=True).start()
 
