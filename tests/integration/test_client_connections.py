@@ -19,6 +19,7 @@ from client_cases import LONG
 from cluster import ROOT, ClusterTest
 from faulty_relay import FaultyRelay
 from javascript import quorate
+from nginx import compressing_nginx
 
 STATUSES = ["HTTP/1.1 200 OK"] * 8 + ["HTTP/1.1 204 ", "HTTP/1.1 304 -", "HTTP/1.1 503 No",
                                       "HTTP/1.0 200 OK", "HTTP/1.1 200", "HTTP/1.1 20 OK", "SSH-2"]
@@ -120,7 +121,7 @@ class Connections(ClusterTest):
             for (const name of [1, 2].map((n) => Symbol.for(`undici.globalDispatcher.${n}`))) {
                 const usual = globalThis[name];
                 globalThis[name] = { dispatch(options, handler) {
-                    counts.dispatcher += options.headers['Accept-Encoding'] === 'identity';
+                    counts.dispatcher += options.headers['Accept-Encoding'] === 'gzip';
                     return usual.dispatch(options, handler);
                 } };
             }
@@ -131,6 +132,30 @@ class Connections(ClusterTest):
     def knows_undici(self) -> bool:
         return self.in_node("console.log(parseInt(process.versions.undici) || 0)", "-") \
             in range(5, 9)
+
+    def test_node_gets_compressed_answers_and_follows_no_redirect(self) -> None:
+        self.q.put("bank", "large", 100000 * "abc")
+        with compressing_nginx(self.cluster) as url:
+            found = self.in_node("""
+                await fetch(`${url}/livez`).then((answer) => answer.text());
+                const q = new Quorate(url, { timeout: 600000 }), redirects = new Set();
+                for (const name of [1, 2].map((n) => Symbol.for(`undici.globalDispatcher.${n}`))) {
+                    const usual = globalThis[name];
+                    globalThis[name] = { dispatch(options, handler) {
+                        redirects.add(options.maxRedirections);
+                        return usual.dispatch(options, handler);
+                    } };
+                }
+                const { subscribe } = await import('node:diagnostics_channel');
+                let isPacked = false;
+                subscribe('undici:request:headers', ({ response }) => {
+                    isPacked ||= response.headers.join().includes('gzip');
+                });
+                const text = (await q.get('bank', 'large')).text();
+                const isWhole = text === 'abc'.repeat(100000);
+                console.log(JSON.stringify([isWhole, isPacked, ...redirects]));
+                """, url)
+        self.assertEqual(found, [True, True, 0])
 
     def test_a_fetch_of_the_program_gets_past_broken_answers(self) -> None:
         self.relay.plan(["answer-lost", "half-head", "half-body", "mixed-up", "gateway"])

@@ -148,13 +148,15 @@ class Locks(unittest.TestCase):
                 self.q.delete("bank", key)
         self.in_each(play)
 
-    def test_its_transactions_refuse_its_own_keys(self) -> None:
+    def test_its_transactions_only_check_its_own_keys(self) -> None:
         program = """
             import { Line, Quorate } from './javascript/quorate.js';
             await new Quorate(process.argv[1]).withLock('bank', 'ü', {}, async (lock) => {
                 for (const line of [Line.put('bank', 'ü', 'x'), Line.delete('bank', 'ü.fence'),
                     { op: 'add', ns: 'bank', key: Buffer.from('ü.lock-queue'), by: 1 }])
                     await lock.transaction([line]).catch((error) => console.log(error.name));
+                await lock.transaction([Line.check('bank', 'ü', { ifMatch: '*' }),
+                    Line.add('bank', 'checked')]);
             });"""
         self.assertEqual(subprocess.check_output(
             ["node", "--input-type=module", "-e", program, self.url], cwd=CLIENTS),
@@ -163,6 +165,8 @@ class Locks(unittest.TestCase):
             for line in (quorate.Line.put("bank", "ü", "x"), quorate.Line.delete("bank", "ü.fence"),
                          {"op": "add", "ns": "bank", "key": "ü.lock-queue".encode(), "by": 1}):
                 self.assertRaisesRegex(ValueError, "another name", lock.transaction, [line])
+            self.assertEqual(lock.transaction([quorate.Line.check("bank", "ü", if_match="*"),
+                                               quorate.Line.add("bank", "checked")])[1], 2)
         self.assertEqual(self.traces("ü"), [])
 
     def test_it_is_given_back_after_an_outage(self) -> None:

@@ -1041,7 +1041,9 @@ class Lease {
         const call = new Call(options, ['timeout', 'idempotencyKey'], this.#cluster.timeout);
         const given = linesOfTransaction(lines), start = `${encode(this.#namespace)}/kv/`;
         for (const line of given) {
-            const record = new SentLine(MEMBERS.get(line) ?? line).record();
+            const sent = new SentLine(MEMBERS.get(line) ?? line), record = sent.record();
+            if (sent.members.op === 'check')
+                continue;
             if (record === start + this.#key || record === start + this.#fence ||
                 record.startsWith(start + this.#queue))
                 throw new TypeError(`a line has the key ${record.slice(start.length)}, which the ` +
@@ -2452,7 +2454,7 @@ function sendByFetch(fetch, target, message, listener) {
 /* Hands the request to what fetch() would use. That keeps its connections, certificates, proxy
  * settings and tracing, and saves the streams and objects that are most of its cost. */
 function dispatch(dispatcher, origin, path, { method, headers, body }, listener) {
-    let abort, reason;
+    let abort, reason, coding, unpacker;
     const onConnect = (given) => {
         abort = given;
         if (reason)
@@ -2462,26 +2464,52 @@ function dispatch(dispatcher, origin, path, { method, headers, body }, listener)
         const pairs = Array.isArray(given) ? given : Object.entries(given).flat(), fields = new Fields();
         for (let place = 0; place < pairs.length; place += 2)
             fields.set(pairs[place].toString('latin1').toLowerCase(), pairs[place + 1].toString('latin1'));
+        coding = fields.get('Content-Encoding')?.toLowerCase();
         listener.onHead(status, fields);
     };
+    const onPiece = (piece) => {
+        if (coding && coding !== 'identity')
+            unpacker ??= unpacking(coding, listener);
+        (unpacker ?? listener).onPiece(piece);
+    };
+    const onEnd = () => (unpacker ?? listener).onEnd();
     const handler = UNDICI < 8 ? {
         onConnect,
         onHeaders: onHead,
-        onData: listener.onPiece,
-        onComplete: () => listener.onEnd(),
+        onData: onPiece,
+        onComplete: onEnd,
         onError: listener.onEnd,
     } : {
         onRequestStart: (control) => onConnect((error) => control.abort(error)),
         onResponseStart: (_, status, fields) => onHead(status, fields),
-        onResponseData: (_, piece) => listener.onPiece(piece),
-        onResponseEnd: () => listener.onEnd(),
+        onResponseData: (_, piece) => onPiece(piece),
+        onResponseEnd: onEnd,
         onResponseError: (_, error) => listener.onEnd(error),
     };
-    dispatcher.dispatch({ origin, path, method, body: body ?? null,
-        headers: { 'Accept-Encoding': 'identity', 'User-Agent': 'node', ...headers } }, handler);
+    dispatcher.dispatch({ origin, path, method, body: body ?? null, maxRedirections: 0,
+        headers: { 'Accept-Encoding': 'gzip', 'User-Agent': 'node', ...headers } }, handler);
     return (error) => {
         reason = error;
+        unpacker?.abort();
         abort?.(error);
+    };
+}
+
+/* Takes the pieces of a body that a server in front of the proxies has compressed, and gives the
+ * listener the original. */
+function unpacking(coding, listener) {
+    const { readable, writable } = new DecompressionStream(coding);
+    const reader = readable.getReader(), writer = writable.getWriter();
+    const read = async () => {
+        for (let step; !(step = await reader.read()).done;)
+            listener.onPiece(step.value);
+    };
+    read().then(() => listener.onEnd(), listener.onEnd);
+    const ignore = () => {}; // the reader reports all errors
+    return {
+        onPiece: (piece) => writer.write(piece).catch(ignore),
+        onEnd: () => writer.close().catch(ignore),
+        abort: () => reader.cancel().catch(ignore),
     };
 }
 

@@ -2704,8 +2704,9 @@ class _Lease:
 
     def transaction(self, lines: Iterable[AnyLine], call: _Call) -> List[Any]:
         given = list(itertools.islice(_several("lines", lines), TRANSACTION_LINES))
-        for namespace, _, key in (_Line(line).record() for line in given):
-            if namespace == self._namespace and \
+        for line in map(_Line, given):
+            namespace, _, key = line.record()
+            if line.operation != "check" and namespace == self._namespace and \
                     (key in (self._key, self._fence) or key.startswith(self._queue)):
                 raise ValueError(f"a line has the key {_shown(key)}, which the lock itself uses: "
                                  "the lock should have another name than the data")
