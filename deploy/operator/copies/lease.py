@@ -85,7 +85,7 @@ class Lease:
             self._rounds[slot] = found
             if found == 0 and slot > first:
                 # That may be minutes ahead, and nobody should wait so long if this run is killed.
-                for early in range(slot, int(self._now() // SLOT_SECONDS) + 1, -1):
+                for early in range(slot, max(first, int(self._now() // SLOT_SECONDS)) + 1, -1):
                     self._is_first(f"{early}-{self._rounds[early]}-end", GIVEN_BACK)
                     self._next_rounds[early] = self._rounds.pop(early) + 1
                 return True
