@@ -1,7 +1,7 @@
 /* The hash of a name that a user chooses, for tables in memory (api/protocol/hashes.md).
  */
-#ifndef QUORATE_NAME_HASH_H
-#define QUORATE_NAME_HASH_H
+#ifndef QUORATE_API_NAME_HASH_H
+#define QUORATE_API_NAME_HASH_H
 
 #include <xxhash.h>
 
