@@ -163,6 +163,7 @@ class Receipts(ClusterTest):
         self.assert_receipt(self.client.put(self.prefix, b"z", "w=2&dw=1"), level="eventual", w=2)
 
     def test_header_and_query_are_the_same(self):
+        self.client.put(self.prefix, b"x")
         for header in ("strong", "strong;timeout=9000", "eventual;r=1"):
             level = header.split(";")[0]
             got = self.client.get(self.prefix, headers={"Consistency": header})
