@@ -88,6 +88,7 @@ class Answers(unittest.TestCase):
 
 
 class Connections(ClusterTest):
+    cluster: Any
     options = {"nodes": 1}
 
     def setUp(self) -> None:
