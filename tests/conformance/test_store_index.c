@@ -1,7 +1,8 @@
 /* The key index and the family of large records: what they save, how an earlier release's store
  * gets them, and how they recover from damage. */
-#undef _FORTIFY_SOURCE /* With it, the C library defines a pread that clashes with the one below.  \
-                        */
+
+/* With this, the C library defines a pread that clashes with the one below. */
+#undef _FORTIFY_SOURCE
 #include "tests/conformance/modelled_store.h"
 
 #include <sys/statvfs.h>
