@@ -4,7 +4,6 @@
 #include "proxy/http/collections/collections.h"
 #include "proxy/http/common/page.h"
 #include "proxy/text/percent.h"
-#include "quorate/sha256.h"
 
 /* The longest path has its fixed parts, the namespace, a fully escaped name, and the query. */
 #define PATH_MAX_BYTES                                                                             \
@@ -98,15 +97,12 @@ static struct quo_version etag_of_set(const struct quo_operation *operation,
 {
     /* The response for a single element does not show whether more follow. */
     const uint8_t more = operation->route == QUO_ROUTE_SET && list->after.len > 0;
-    uint8_t digest[QUO_SHA256_SIZE];
     struct quo_page_tag tag;
-    /* Users choose all of these bytes, so with a quick hash they could make a change invisible. */
-    const struct quo_slice shown =
-        quo_sha256(list->elements, digest) ? quo_slice(digest, sizeof digest) : list->elements;
 
     quo_page_etag_begin(&tag);
     quo_page_etag_hash_bytes(&tag, &more, sizeof more);
-    quo_page_etag_hash_bytes(&tag, shown.data, shown.len);
+    /* Only a writer of this set can make two of its pages collide (api/protocol/hashes.md). */
+    quo_page_etag_hash_bytes(&tag, list->elements.data, list->elements.len);
     return quo_page_etag_end(&tag);
 }
 
