@@ -9,7 +9,7 @@
 
 /* The next body is read after this time even if the previous one is not complete. */
 #define TURN_US 10000u
-/* That applies for so long after a body was in the queue. At other times bodies only begin no
+/* Bodies take turns for this long after one was in the queue. At other times they begin no
  * faster than a loop can pass them on, so that a crowd of slow senders hardly waits. */
 #define CROWDED_US 1000000u
 #define BYTES_PER_US 1024u

@@ -18,7 +18,7 @@ struct quo_window {
     uint64_t warned_us;       /* When a node last reported congestion of writes. */
     uint64_t warned_by;
     uint64_t waiting;      /* The cost of its requests that wait in the owner's queue. */
-    uint32_t requests;     /* Those that wait or are in progress. */
+    uint32_t requests;     /* The number of its requests that wait or are in progress. */
     uint64_t guarantee_us; /* The time up to which its guaranteed rate is used up. */
 };
 
