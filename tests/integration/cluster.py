@@ -32,6 +32,8 @@ import unittest
 import beat
 import skips
 from client import Client, target
+from exposition import parse_metrics
+from preloaded import run_preloaded
 from stutter import Stutter
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -227,8 +229,13 @@ class Process:
         finally:
             connection.close()
 
+    def metrics(self):
+        """Returns all samples, as {name: {labels: value}}."""
+        return parse_metrics(self.get("/metrics")[2].decode())
+
     def metric(self, name):
-        """The sum of this metric's samples, whatever their labels. It must have some."""
+        """The sum of this metric's samples, whatever their labels, unless the name ends with labels
+        in braces. It must have some."""
         samples = re.findall(rf"^{re.escape(name)}(?:{{.*}})? (\S+)$",
                              self.get("/metrics")[2].decode(), re.MULTILINE)
         assert samples, f"{self.name} shows no {name}"
@@ -427,6 +434,14 @@ class Cluster:
         status, _, page = self.proxies[0].get("/v1/cluster/debt?timeout=4s")
         return status == 200 and json.loads(page)["converged_in_seconds"] == 0
 
+    def quorate(self, *words, status=0, proxy=0, **options):
+        """Runs the operator's command, and returns all that it has said. It must end with this
+        status, unless that is None. command.py can keep output and errors apart."""
+        run = run_preloaded(["--url", f"http://127.0.0.1:{self.proxies[proxy].http_port}", *words],
+                            stderr=subprocess.STDOUT, **{"timeout": 300 * PATIENCE, **options})
+        assert status in (None, run.returncode), f"status {run.returncode}: {run.stdout}"
+        return run.stdout
+
     def client(self, proxy=0, **options):
         """A connection of its own, closed with the cluster."""
         client = Client(self.proxies[proxy].http_port, timeout=30 * PATIENCE, **options)
@@ -477,6 +492,12 @@ class Cluster:
         self.ports.release()
         if os.environ.get("QUORATE_KEEP") != "1":
             shutil.rmtree(self.folder, ignore_errors=True)
+
+
+def with_grace(seconds):
+    return {"node_settings":
+            f"delete_grace_ms = {int(seconds * 1000)}; allow_short_delete_grace = true;\n"
+            "collect_every_ms = 300;"}
 
 
 def random_id():

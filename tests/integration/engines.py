@@ -15,7 +15,7 @@ import machines
 import other_systems
 from buildah import Buildah
 from cluster import BIN, PATIENCE, ROOT, die_with_parent, wait_until
-from test_three_machines import make_packages
+from packages import make_packages
 
 CLEAN = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin:/source/deploy", "HOME": "/root"}
 # docker exec would leave a mere chroot, so the system becomes the real root.

@@ -5,7 +5,7 @@ import contextlib
 
 import browser
 from cluster import ROOT
-from test_try_regions import RegionsTest, compare_levels
+from regions import RegionsTest, compare_levels
 
 
 def main() -> None:

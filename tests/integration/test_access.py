@@ -2,110 +2,30 @@
 # labels: integration quick sanitized
 """Who may do what, at a proxy that has an access file: every operation of the contract, for all who
 might ask."""
-import hashlib
 import json
 import os
 import pathlib
 import re
-import shutil
-import signal
 import socket
 import ssl
 import subprocess
-import tempfile
 import time
 import unittest
 
 import http2
+from access import BODIES, IDENTITIES, TOKENS, AccessFile, AccessTest, bearer, identity, reload
+from certificates import Certificates, TlsTest
 from client import CONTRACT, curl
-from cluster import BIN, PATIENCE, ROOT, ClusterTest, wait_until
-from test_connections import read_answer
-from test_http import parse_metrics
-from test_tls import Certificates, TlsTest
+from cluster import BIN, PATIENCE, ROOT, wait_until
+from exposition import parse_metrics
+from raw_http import read_answer
 
 MIB = 1024 * 1024
-TOKENS = {name: f"{name}-" + 32 * "x" for name in
-          ("reader", "writer", "watcher", "operator", "prefix", "namespace", "slow", "gone",
-           "granter")}
-OPENING = '{ name = "anyone"; write = "*"; watch = true; }'
 # What a path is filled in with; data is under shop/.
 NAMESPACES = {"kv": "default", "counters": "default", "timelines": "social", "sets": "social",
               "changes": "default"}
 PARAMETERS = {"key": "shop%2Fx", "element": "e", "slug": "forbidden", "relation": "operation",
               "sha256": 64 * "0", "node": "node-1"}
-BODIES = {"/v1/cluster/plans": b'{"remove": ["nobody"]}', "/v1/cluster/tokens": b"identities = ();",
-          "/v1/batch": b"", "/v1/sessions:merge": b"",
-          "/v1/counters/{ns}/{key}:add": b'{"by":1}',
-          "/v1/timelines/{ns}:merge": b'{"names":["shop/x"]}',
-          "/v1/kv/{ns}:get": b'{"names":["shop/x"]}',
-          "/v1/counters/{ns}:get": b'{"names":["shop/x"]}',
-          "/v1/sets/{ns}/{key}:add": b'{"elements":["e"]}',
-          "/v1/sets/{ns}/{key}:remove": b'{"elements":["e"]}'}
-
-
-def sha256(token):
-    return hashlib.sha256(token.encode()).hexdigest()
-
-
-def identity(name, rights, token=None):
-    return f'{{ name = "{name}"; tokens = [ "{sha256(token or TOKENS[name])}" ]; {rights} }}'
-
-
-IDENTITIES = (
-    identity("reader", 'read = [ "default/shop/", "social" ];'),
-    identity("writer", 'write = [ "default", "social/shop/" ];'),
-    identity("watcher", "watch = true;"), identity("operator", "operate = true;"),
-    identity("prefix", 'write = [ "default/other/", "social/other/" ];'),
-    identity("namespace", 'write = "bank"; rate_bytes = 1000;'),
-    identity("granter", "grant = true;"),
-    identity("slow", 'write = "default"; rate = 1;'))
-
-
-def bearer(token):
-    return {"Authorization": f"Bearer {token}"}
-
-
-class AccessFile:
-    """The file, in a folder that goes with the object. A proxy starts with everybody let in."""
-
-    def __init__(self):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quorate-access-"))
-        self.path = self.folder / "access.conf"
-        self.write(OPENING)
-
-    def write(self, *identities):
-        self.path.write_text(f"identities = ( {', '.join(identities)} );\n")
-
-    def remove(self):
-        shutil.rmtree(self.folder)
-
-
-def reload(proxy, event="access.loaded"):
-    """SIGHUP; returns when `event` was logged, and so is in force."""
-    before = proxy.log().count(f"event={event}")
-    os.kill(proxy.pid, signal.SIGHUP)
-    wait_until(lambda: proxy.log().count(f"event={event}") > before, 10, event)
-
-
-class AccessTest(ClusterTest):
-    settings = "loops = 2; stop_delay = 0; access_log = true;"
-
-    @classmethod
-    def setUpClass(cls):
-        cls.file = AccessFile()
-        cls.addClassCleanup(cls.file.remove)
-        cls.options = {**cls.options, "nodes": 1, "proxy_settings":
-                       f'{cls.settings} access = "{cls.file.path}";'}
-        super().setUpClass()
-        cls.proxy = cls.cluster.proxies[0]
-
-    def guard(self, *identities):
-        """Puts identities in force."""
-        self.file.write(*identities)
-        reload(self.proxy)
-        metrics = self.client.request("GET", "/metrics", headers=bearer(TOKENS["watcher"])).body
-        digest = hashlib.sha256(self.file.path.read_bytes()).hexdigest()
-        self.assertIn(f'sha256="{digest}"', metrics.decode())
 
 
 def operations():

@@ -11,15 +11,11 @@ import tempfile
 import unittest
 
 from client import Client
-from cluster import BIN, ROOT, Ports
+from cluster import ROOT, Ports
+from packages import make_archive
 from releases import call
 
 OF_THE_SYSTEM = {"libc", "libm", "libdl", "libpthread", "librt", "libz", "libssl", "libcrypto"}
-
-
-def make_archive(folder):
-    return pathlib.Path(call(ROOT / "deploy" / "package", "--archive", "--build", BIN, folder)
-                        .splitlines()[-1])
 
 
 class Archive(unittest.TestCase):

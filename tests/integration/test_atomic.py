@@ -9,52 +9,11 @@ import time
 import unittest
 import uuid
 
+from batches import AtomicTest, add, get
 from client import new_key
-from cluster import Cluster, ClusterTest, Threads, in_threads, wait_until
-from test_batch import LINES
-from test_deletes import metric, with_grace
+from cluster import Cluster, Threads, in_threads, wait_until, with_grace
 
 ACCOUNTS, START = 4, 100
-
-
-def add(key, by, **members):
-    return {"op": "add", "ns": "bank", "key": key, "by": by, **members}
-
-
-def get(key, **members):
-    return {"op": "get", "ns": "bank", "key": key, **members}
-
-
-class AtomicTest(ClusterTest):
-    namespace = "bank"
-
-    def send(self, *lines, key=None, query="", client=None):
-        """`key`: the Idempotency-Key; "": none."""
-        headers = dict(LINES)
-        if key != "":
-            headers["Idempotency-Key"] = f'"{key or uuid.uuid4()}"'
-        body = "".join(json.dumps(line) + "\n" for line in lines).encode()
-        return (client or self.client).request("POST", f"/v1/batch?atomic=1{query}", body=body,
-                                               headers=headers)
-
-    def done(self, *lines, **options):
-        """The answers to lines that must all take effect."""
-        answer = self.send(*lines, **options)
-        self.assertEqual(answer.status, 200, answer)
-        *answers, summary = map(json.loads, answer.body.decode().splitlines())
-        self.assertEqual(summary["summary"], {"lines": len(lines), "succeeded": len(lines),
-                                              "failed": 0, "unknown": 0})
-        return answers
-
-    def refused(self, status, slug, *lines, line=None, **options):
-        answer = self.send(*lines, **options)
-        self.assertEqual((answer.status, answer.slug), (status, slug), answer)
-        self.assertEqual((answer.problem.get("line"), answer.problem["outcome"]),
-                         (line, "not-applied"), answer)
-        return answer
-
-    def balance(self, key):
-        return int(self.client.get(key).body or 0)
 
 
 class Atomic(AtomicTest):
@@ -329,7 +288,8 @@ class SlowAccounts(AtomicTest):
         for _ in range(20):
             self.done(add("ada", -1), add("bob", 1))
         self.assertEqual(self.client.delete("marker").status, 204)
-        wait_until(lambda: all(metric(node, "collected_total") for node in self.cluster.nodes), 60,
+        wait_until(lambda: all(node.metric("quorate_node_collected_total")
+                               for node in self.cluster.nodes), 60,
                    "the gate has passed these transfers")
         for _ in range(230):
             self.done(add("ada", -1), add("bob", 1))

@@ -1,146 +1,20 @@
 #!/usr/bin/env python3
 # labels: integration long
 """quorate backup and restore: what a cluster holds comes back in another one, and nothing else."""
-import contextlib
 import datetime
 import gzip
-import http.client
-import http.server
 import json
-import os
-import pathlib
 import re
 import shlex
-import shutil
-import subprocess
-import tempfile
-import threading
 import time
 import unittest
 
+from backups import NAMESPACES, BackupTest
 from client import ROOT, new_key
-from cluster import Cluster, Threads, wait_until
-from preloaded import Run
+from cluster import Threads, wait_until
+from preloaded import COMMAND
 
-COMMAND = ROOT / "deploy" / "quorate"
-NAMESPACES = [
-    {"id": 1, "name": "default", "kind": "mixed"},
-    {"id": 2, "name": "bank", "kind": "cas", "require_idempotency_key": True},
-    {"id": 3, "name": "social", "kind": "crdt"},
-    {"id": 4, "name": "cache", "kind": "lww", "value_max": 4 << 20}]
-READ = re.compile(rb'.*"op":"(counter|entries|elements)"')
 MOMENT = re.compile(r"completed before (\S+Z)")
-
-
-def deliver(port, request):
-    """Returns the response and its body."""
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as link:
-        link.request(*request)
-        answer = link.getresponse()
-        return answer, answer.read()
-
-
-class Relay(http.server.BaseHTTPRequestHandler):
-    """Passes requests on to a proxy. The server's `is_old`: as an earlier release, which lists no
-    partitions; `batches`: how many it takes before it refuses all. It counts `lines` that write.
-    Its `rewrite` may change each path, and `rewrite_body` each body. Its `hold` gets each request,
-    and returns True if that is to get no answer. deliver() passes it on later. Its `date`
-    replaces the proxy's."""
-
-    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
-
-    def do_GET(self):
-        server = self.server
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        path = self.path.replace("partitions=", "unknown=") if server.is_old else self.path
-        path = getattr(server, "rewrite", str)(path)
-        request = (self.command, path, getattr(server, "rewrite_body", bytes)(body) or None,
-                   {name: text for name, text in self.headers.items() if name != "Content-Length"})
-        if getattr(server, "hold", lambda _: False)(request):
-            self.close_connection = True
-            return
-        with server.lock:
-            if path.split("?")[0] == "/v1/batch":
-                server.batches -= 1
-                if server.batches < 0:
-                    path = "/nothing"
-                else:
-                    server.lines += sum(not READ.match(line) for line in body.splitlines())
-        answer, body = deliver(server.proxy_port, (self.command, path, *request[2:]))
-        if server.is_old and path == "/v1/namespaces":
-            body = re.sub(rb',"partitions":[0-9]+', b"", body)
-        self.send_response_only(answer.status)
-        for name, value in answer.getheaders():
-            if name.lower() not in ("content-length", "transfer-encoding"):
-                self.send_header(name, getattr(server, "date", value) if name.lower() == "date"
-                                 else value)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_POST = do_PUT = do_DELETE = do_GET
-
-    def log_message(self, *_):
-        pass
-
-
-class BackupTest(unittest.TestCase):
-    def setUp(self):
-        self.begin_s = time.time()
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quorate-"))
-        self.addCleanup(shutil.rmtree, self.folder)
-
-    def cluster(self, **options):
-        cluster = Cluster(**{"namespaces": NAMESPACES, **options})
-        return self.enterContext(cluster)
-
-    def environment(self, cluster):
-        """It names all proxies of the cluster."""
-        urls = [f"http://127.0.0.1:{proxy.http_port}" for proxy in cluster.proxies]
-        return {**{name: text for name, text in os.environ.items() if "QUORATE" not in name},
-                "QUORATE_URL": " ".join(urls), "XDG_STATE_HOME": str(self.folder / "home")}
-
-    def begin(self, cluster, *arguments, **options):
-        return subprocess.Popen(arguments, cwd=self.folder, env=self.environment(cluster),
-                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                                **options)
-
-    def begin_preloaded(self, cluster, *arguments, oddity=()):
-        return Run(list(map(str, arguments)), self.folder, self.environment(cluster), oddity=oddity)
-
-    def run_it(self, cluster, *arguments, status=0):
-        """What it prints, or says if it fails as it should."""
-        process = self.begin_preloaded(cluster, *arguments)
-        output, errors = process.communicate()
-        self.assertEqual(process.returncode, status, errors)
-        self.assertNotIn("internal error", errors)
-        return errors if status else output
-
-    def relay(self, cluster, is_old=False, batches=1 << 30):
-        """The server; its `option` sends the command there."""
-        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay)
-        vars(server).update(is_old=is_old, batches=batches, lines=0, lock=threading.Lock(),
-                            proxy_port=cluster.proxies[0].http_port,
-                            option=f"--url=http://127.0.0.1:{server.server_port}",
-                            handle_error=lambda *_: None)  # a killed command takes no answer
-        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
-        return server
-
-    def lines(self, backup, is_exact=False):
-        """What the namespaces of a backup hold, but for what is new after a restore."""
-        found = {}
-        for file in (self.folder / backup).glob("*.ndjson.gz"):
-            with gzip.open(file) as lines:
-                found[file.name] = [json.loads(line) for line in lines]
-            for item in found[file.name]:
-                if item["op"] != "append":  # whose key is the id of the entry
-                    item.pop("idempotency-key", None)
-                if "expires" in item and not is_exact:  # in hours, as exact as writes are quick
-                    end = datetime.datetime.fromisoformat(item["expires"].replace("Z", "+00:00"))
-                    item["expires"] = round((end.timestamp() - self.begin_s) / 3600)
-        return found
 
 
 class Backup(BackupTest):
@@ -264,9 +138,8 @@ class Backup(BackupTest):
         self.put_many(source.client(), count)
         source.client().put("long", b"\x80" * 70000, "ttl=1h")
         self.run_it(source, "backup", "monday")
-        metrics = source.proxies[0].get("/metrics")[2]
-        scanned = re.search(rb"(?m)^quo_scan_keys_total (\d+)", metrics)
-        self.assertTrue(count < int(scanned[1]) < 1.2 * count, scanned[1])
+        scanned = source.proxies[0].metric("quo_scan_keys_total")
+        self.assertTrue(count < scanned < 1.2 * count, scanned)
 
         old = self.relay(source, is_old=True)
         self.run_it(source, "backup", "sorted", old.option)

@@ -17,12 +17,12 @@ import time
 import unittest
 from typing import Any, Callable
 
+from access import TOKENS, identity
+from backups import ChainTest, deliver, url_of
 from cluster import Threads, wait_until
 from copies import Writer, read_backup, read_cluster, write_manifest
 from faulty_relay import FaultyRelay
-from test_access import TOKENS, identity
-from test_backup import COMMAND, deliver
-from test_chains import ChainTest, url_of
+from preloaded import COMMAND
 
 YEAR = 365 * 86400
 

@@ -11,49 +11,13 @@ import time
 import unittest
 
 import http2
+from batches import LINES, BatchTest
 from chance import drawn
 from client import curl, new_key
-from cluster import ClusterTest, wait_until
-from test_http import parse_metrics
+from cluster import wait_until
+from exposition import parse_metrics
 
-LINES = {"Content-Type": "application/x-ndjson"}
 LINES_MAX, LINE_MAX, BODY_MAX = 10000, 2 << 20, 8 << 20
-
-
-class BatchTest(ClusterTest):
-    def send(self, *lines, headers=None, client=None):
-        """Sends lines, dicts or what stands for them; returns the answer."""
-        body = "".join((line if isinstance(line, str) else json.dumps(line)) + "\n"
-                       for line in lines)
-        return (client or self.client).request("POST", "/v1/batch", body=body.encode(),
-                                               headers={**LINES, **(headers or {})})
-
-    def lines(self, *lines, **options):
-        """The answers to lines, and the summary."""
-        answer = self.send(*lines, **options)
-        self.assertEqual(answer.status, 200, answer)
-        self.assertEqual(answer.headers["Content-Type"], LINES["Content-Type"])
-        *answers, summary = map(json.loads, answer.body.decode().splitlines())
-        self.assertEqual(list(summary), ["summary"])
-        self.assertEqual(summary["summary"]["lines"], len(answers))
-        return answers, summary["summary"]
-
-    def line(self, op, key=None, ns=None, **members):
-        return {"op": op, "ns": ns or self.namespace, "key": key or self.prefix, "timeout": "20s",
-                **{name.replace("_", "-"): value for name, value in members.items()}}
-
-    def begun(self):
-        """Lines that the proxy has ever begun."""
-        text = self.cluster.proxies[0].get("/metrics")[2].decode()
-        return sum(parse_metrics(text)["quo_http_batch_lines_total"].values())
-
-    def is_idle(self):
-        return b"\nquo_http_requests_waiting 1\n" in self.cluster.proxies[0].get("/metrics")[2]
-
-    def one(self, op, key=None, **members):
-        answers, summary = self.lines(self.line(op, key, **members))
-        self.assertEqual(summary["lines"], 1)
-        return answers[0]
 
 
 class Batch(BatchTest):

@@ -6,9 +6,8 @@ import json
 import re
 import unittest
 
+from batches import BatchTest
 from cluster import in_threads
-from test_batch import BatchTest
-from test_http import parse_metrics
 
 WINDOW = 32
 
@@ -17,8 +16,7 @@ class Order(BatchTest):
     options = {"proxies": 2, "proxy_settings": "loops = 2;"}
 
     def count(self, metric, processes):
-        return sum(sum(parse_metrics(one.get("/metrics")[2].decode())[metric].values())
-                   for one in processes)
+        return sum(one.metric(metric) for one in processes)
 
     def assert_versions_rise(self, answers):
         tags = [one["etag"] for one in answers if one["status"] < 300]

@@ -6,7 +6,6 @@ import subprocess
 import unittest
 
 from cluster import ROOT, ClusterTest
-from test_http import parse_metrics
 
 ENTRIES, SIZE, PHOTO = 100, 8000, 200000
 
@@ -15,8 +14,7 @@ class BlockCache(ClusterTest):
     options = {"nodes": 1}
 
     def cached(self):
-        metrics = parse_metrics(self.cluster.nodes[0].get("/metrics")[2].decode())
-        return sum(metrics["quorate_node_block_cache_bytes"].values())
+        return self.cluster.nodes[0].metric("quorate_node_block_cache_bytes")
 
     def read(self, target):
         self.assertGreater(len(self.client.request("GET", target).body), ENTRIES * SIZE)

@@ -80,9 +80,7 @@ class BootsTest(unittest.TestCase):
         wait_until(lambda: words in node.log(), 30, f"{node.name} logs {words}")
 
     def not_voting(self, node):
-        metrics = node.get("/metrics")[2].decode()
-        return sum(int(count) for count in
-                   re.findall(r"^quorate_node_partitions_not_voting{.*} (\d+)$", metrics, re.M))
+        return sum(node.metrics().get("quorate_node_partitions_not_voting", {}).values())
 
 
 class Ordinary(BootsTest):

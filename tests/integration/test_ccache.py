@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import unittest
 
-from test_access import IDENTITIES, TOKENS, AccessTest
+from access import IDENTITIES, TOKENS, AccessTest
 
 
 def basic(text):

@@ -1,96 +1,16 @@
 #!/usr/bin/env python3
 # labels: integration long
 """Increments: a chain equals a full backup."""
-import json
 import shutil
 import subprocess
 import sys
 import unittest
-from typing import Any
 
 import releases
+from backups import NAMESPACES, ChainTest, url_of
 from client import ROOT
 from copies import write_manifest
-from javascript import quorate
-from test_backup import COMMAND, NAMESPACES, BackupTest
-
-LONG = b"\x01" * 600000  # too long for a page, and sent without a batch
-ODD = ["..", "a/b c%+", "ü\n"]
-
-
-def url_of(cluster: Any) -> str:
-    return f"http://127.0.0.1:{cluster.proxies[0].http_port}"
-
-
-class ChainTest(BackupTest):
-    namespaces = NAMESPACES
-
-    def setUp(self) -> None:
-        super().setUp()
-        self.source = self.cluster(nodes=1, replicas=1, namespaces=self.namespaces)
-        # Values must keep their own expiry, or none, whatever default the target has.
-        self.target = self.cluster(nodes=1, replicas=1,
-                                   namespaces=[{**one, "ttl": 7200} for one in self.namespaces])
-        self.q, self.copy = (self.enterContext(quorate.Quorate(url_of(cluster), timeout=60))
-                             for cluster in (self.source, self.target))
-
-    def fill(self) -> None:
-        self.q.batch({"op": "put", "ns": "default", "key": f"still/{i}"} for i in range(300))
-        for namespace in "default", "bank", "cache", "social":
-            for key in "changed", "deleted", "expired", "back":
-                self.q.put(namespace, key, "old")
-        self.ids = [self.q.append("social", "posts", f"post {i}") for i in range(4)]
-        self.q.add_elements("social", "friends", ["ada", "grace", *ODD])
-        for name in "likes", "unliked":
-            self.q.add("social", name, 2 ** 60)
-
-    def change(self) -> None:
-        for namespace in "default", "bank", "cache", "social":
-            self.q.put(namespace, "changed", "new", content_type="a/b", ttl="1h")
-            self.q.put(namespace, "expired", "new", ttl="1ms")
-            self.q.delete(namespace, "deleted")
-            self.q.delete(namespace, "back")
-        self.q.put("cache", b"\xff", LONG, ttl="1h")
-        self.q.put("cache", "empty", b"")
-        self.q.delete_entry("social", "posts", self.ids[1])
-        self.q.append("social", "posts", "edited", entry_id=self.ids[2])
-        self.q.append("social", "posts", LONG, ttl="1h")
-        self.q.append("social", "a/b", "first", level="quorum;else=eventual")
-        self.q.remove_elements("social", "friends", ["ada", *ODD[1:]])
-        self.q.add_elements("social", "new", ODD)
-        self.q.add("social", "likes", 1)
-        self.q.delete_counter("social", "unliked")
-
-    def change_again(self) -> None:
-        self.q.put("bank", "back", "again")
-        self.q.delete("cache", "empty")
-        self.q.add_elements("social", "friends", ["ada"])
-        self.q.remove_elements("social", "new", ODD[:1])
-        self.q.delete_timeline("social", "a/b")
-
-    def contents(self, cluster: Any) -> dict[str, list[str]]:
-        """All that a full backup has, with exact moments of expiry."""
-        shutil.rmtree(self.folder / "all", ignore_errors=True)
-        self.run_it(cluster, "backup", "all")
-        return {name: sorted(json.dumps(item)[:300] for item in items)
-                for name, items in self.lines("all", is_exact=True).items()}
-
-    def manifest(self, name: str) -> Any:
-        return json.loads((self.folder / name / "manifest.json").read_text())
-
-    def unpack_release(self, release: str, *more: str) -> None:
-        """Its command is then deploy/quorate."""
-        files = subprocess.check_output(
-            ["git", "archive", releases.COMMITS[release], "deploy", *more], cwd=ROOT)
-        subprocess.run(["tar", "-xC", self.folder], input=files, check=True)
-
-    def lose_positions(self) -> None:
-        node = self.source.nodes[0]
-        for setting in {"QUORATE_NODE_CHANGES_BYTES": "0"}, {}:
-            node.terminate()
-            node.environment = setting
-            node.start()
-        self.source.wait_for_links()
+from preloaded import COMMAND
 
 
 class Chains(ChainTest):

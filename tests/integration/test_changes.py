@@ -7,16 +7,11 @@ import random
 import shutil
 import unittest
 
+from batches import LINES
 from cluster import Cluster, ClusterTest, Threads, wait_until
-from test_batch import LINES
-from test_damage import flip_a_byte
+from damage import flip_a_byte
 
 JSON = {"Content-Type": "application/json"}
-
-
-def metric(process, name):
-    lines = process.get("/metrics")[2].decode().split("\n")
-    return next(float(line.split()[1]) for line in lines if line.startswith(name + " "))
 
 
 class Follower:
@@ -135,13 +130,13 @@ class Following(ChangesTest):
             wait_until(self.cluster.owes_nothing, 30, "nothing is on its way")
             follower, pages = self.follower("social"), []
             follower.client = self.cluster.client()
-            made, told = (metric(proxy, f"quo_{name}_total")
+            made, told = (proxy.metric(f"quo_{name}_total")
                           for name in ("change_pages", "waits_told"))
             with Threads(lambda _: pages.append(follower.page("&wait=9s")), 1):
-                wait_until(lambda: metric(proxy, "quo_change_pages_total") > made, 10, "it waits")
+                wait_until(lambda: proxy.metric("quo_change_pages_total") > made, 10, "it waits")
                 write()
             self.assertEqual(pages[0]["changes"][0][named], self.prefix)
-            self.assertGreater(metric(proxy, "quo_waits_told_total"), told)
+            self.assertGreater(proxy.metric("quo_waits_told_total"), told)
 
     def test_a_wait_that_runs_out_moves_the_position(self):
         follower = self.follower()
@@ -319,9 +314,9 @@ class Faults(ChangesTest):
         self.restart()
         self.assert_problem(late.ask(), 410, "position-too-old", "node-1")
         self.assertEqual(current.follow(), [])
-        wait_until(lambda: metric(self.node, "quorate_node_changes_trimmed_total") > 0, 10,
+        wait_until(lambda: self.node.metric("quorate_node_changes_trimmed_total") > 0, 10,
                    "the metric shows the trimmed lines")
-        self.assertEqual(metric(self.cluster.nodes[1], "quorate_node_changes_trimmed_total"), 0)
+        self.assertEqual(self.cluster.nodes[1].metric("quorate_node_changes_trimmed_total"), 0)
 
     def test_a_damaged_block_of_the_list_is_a_gap(self):
         follower = self.follower()
@@ -347,7 +342,7 @@ class WithoutList(ChangesTest):
     def test_a_restarted_node_still_fetches_just_the_keys_that_it_missed(self):
         """If the others read their stores instead, they send pages, and get no queries."""
         def count_queries():
-            return sum(metric(node, "quorate_node_queries_total") for node in others)
+            return sum(node.metric("quorate_node_queries_total") for node in others)
 
         *others, restarted = self.cluster.nodes
         restarted.terminate()

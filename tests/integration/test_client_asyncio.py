@@ -11,10 +11,10 @@ from typing import Any
 
 import event_loop
 from client_cases import LONG
+from client_suite import Suite
 from cluster import ClusterTest, wait_until
 from faulty_relay import FaultyRelay
 from javascript import quorate
-from test_client_libraries import Suite
 
 
 class Python(Suite, ClusterTest):

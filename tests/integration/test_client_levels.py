@@ -13,13 +13,13 @@ from typing import Any
 
 import event_loop
 import javascript
+from access import AccessFile, identity, reload
+from certificates import Certificates
 from client_cases import LONG
 from cluster import Cluster, Threads, in_threads, wait_until
 from faulty_relay import FaultyRelay
 from javascript import quorate
 from nginx import nginx
-from test_access import AccessFile, identity, reload
-from test_tls import Certificates
 
 TOKEN = "shop-" + 32 * "x"
 WRITES = ["eventual", "eventual;dw=0", "eventual;w=2;dw=1", "quorum", "strong", "all", "session"]
@@ -114,10 +114,9 @@ class BehindNginx(unittest.TestCase):
         return sum(local[-4:] in ports and state == "01" and int(queues[-8:], 16) > 0
                    for _, local, _, state, queues, *_ in rows)
 
-    def total(self, metric: str) -> int:
-        return sum(int(line.split()[1]) for proxy in self.cluster.proxies
-                   for line in proxy.get("/metrics")[2].decode().splitlines()
-                   if line.startswith(metric + " "))
+    def refusals(self) -> float:
+        return sum(proxy.metrics().get("quo_http_responses_total", {}).get('code="503"', 0)
+                   for proxy in self.cluster.proxies)
 
     def test_200_calls_at_once(self) -> None:
         for name, q in self.clients().items():
@@ -136,16 +135,15 @@ class BehindNginx(unittest.TestCase):
 
         self.curl("all", "-X", "PUT", "-d", "x")
         clients, absent = self.clients().values(), self.cluster.nodes[1:]
-        refusals = functools.partial(self.total, 'quo_http_responses_total{code="503"}')
         for node in absent:
             node.kill()
         with contextlib.ExitStack() as pending:
             try:
-                before = refusals()
+                before = self.refusals()
                 for q in clients:
                     pending.enter_context(
                         Threads(functools.partial(read, q, "strong", 4 * LONG), 100))
-                wait_until(lambda: refusals() >= before + 400, 60, "strong reads are refused")
+                wait_until(lambda: self.refusals() >= before + 400, 60, "strong reads are refused")
                 for q in clients:
                     in_threads(functools.partial(read, q, "eventual", LONG), 10)
             finally:

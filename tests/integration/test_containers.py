@@ -10,14 +10,13 @@ import shlex
 import subprocess
 import tempfile
 import unittest
-from typing import Any
 
 import yaml
 
 from cluster import BIN, PATIENCE, ROOT, Cluster, Ports, die_with_parent, wait_until
 from guarded import GuardedCluster
+from manifests import FOLDER, objects
 
-FOLDER = ROOT / "deploy" / "container"
 SCRIPTS = {"quorate-remake-identity": ROOT / "deploy" / "remake-identity"}
 # Stands in for kubectl. The test stops a node when its name appears in the file `deleted`.
 KUBECTL = """
@@ -45,33 +44,6 @@ def commands_with(word: str) -> list[str]:
 def variables_of(program: str) -> set[str]:
     page = subprocess.run([BIN / program, "--example"], capture_output=True, text=True, check=True)
     return set(re.findall(r"QUORATE_\w+", page.stdout))
-
-
-def objects(file: str = "kubernetes-by-hand.yaml") -> dict[tuple[str, str], Any]:
-    documents = yaml.safe_load_all((FOLDER / file).read_text(encoding="utf-8"))
-    return {(one["kind"], one["metadata"]["name"]): one for one in documents}
-
-
-def health_check(stage: str) -> tuple[list[str], str]:
-    """The command by which the image finds out whether its program lives, and the port in it."""
-    text = (FOLDER / "Containerfile").read_text(encoding="utf-8")
-    part = text.partition(f"AS {stage}\n")[2].partition("\nFROM")[0]
-    command = re.search(r"(?m)^HEALTHCHECK .*CMD (\[.*\])$", part)
-    assert command is not None
-    port = re.search(r":(\d+)/", command[1])
-    assert port is not None
-    return json.loads(command[1]), port[1]
-
-
-def probes(name: str) -> list[tuple[str, str]]:
-    """(path, scheme) of those by which Kubernetes asks a program."""
-    found = []
-    for (kind, own_name), one in objects().items():
-        if kind == "StatefulSet" and own_name == name:
-            container = one["spec"]["template"]["spec"]["containers"][0]
-            found = [probe["httpGet"] for key, probe in container.items() if key.endswith("Probe")]
-    assert len(found) > 1
-    return [(probe["path"], probe.get("scheme", "HTTP")) for probe in found]
 
 
 class Containerfile(unittest.TestCase):

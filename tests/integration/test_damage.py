@@ -7,20 +7,9 @@ import random
 import unittest
 
 from cluster import PATIENCE, Cluster, ClusterTest, wait_until
-from test_operators import quorate
+from damage import HEALING_SECONDS, damage_largest_table, flip_a_byte
 
 KEYS = 400
-# The longest deadline that an operation can have, and what healing takes besides.
-HEALING_SECONDS = 65 + 30
-
-
-def flip_a_byte(path, place):
-    """Within a block of data: index and filter come last."""
-    with open(path, "r+b") as table:
-        table.seek(int(path.stat().st_size * place))
-        byte = table.read(1)
-        table.seek(-1, 1)
-        table.write(bytes([byte[0] ^ 0x10]))
 
 
 def value_of(number):
@@ -62,10 +51,6 @@ class Damage(ClusterTest):
                 keys.append(key)
         return keys
 
-    def metric(self, node, name):
-        lines = node.get("/metrics")[2].decode().split("\n")
-        return next(int(line.split()[1]) for line in lines if line.startswith(name + " "))
-
     def test_a_changed_byte_heals(self):
         node = self.cluster.nodes[0]
         self.damage(node, 0.4)
@@ -78,7 +63,7 @@ class Damage(ClusterTest):
         self.assertLess(len(lost), 20)
         self.assertIn("event=storage.damaged", node.log())
         self.assertIn(".sst at byte", node.log())
-        self.assertEqual(self.metric(node, "quorate_node_damaged_blocks_total"), 1)
+        self.assertEqual(node.metric("quorate_node_damaged_blocks_total"), 1)
         self.assertIn("node-1 has lost keys to a damaged block",
                       str(self.client.request("GET", "/v1/cluster").json["troubles"]))
 
@@ -90,20 +75,8 @@ class Damage(ClusterTest):
         self.assertEqual((answer.status, answer.body), (200, b"written again"), answer)
 
         wait_until(lambda: not self.unreadable(), HEALING_SECONDS, "all replicas read all keys")
-        self.assertEqual(self.metric(node, "quorate_node_damaged_ranges"), 0)
-        self.assertGreater(self.metric(node, "quorate_node_records_healed_total"), 0)
-
-
-def damage_largest_table(node, containing=b"", tenths=7):
-    """Restarts the node, which turns its log into tables, and leaves it stopped."""
-    node.terminate()
-    node.start()
-    node.terminate()
-    table = max((path for path in (node.data / "store").glob("*.sst")
-                 if containing in path.read_bytes()), key=lambda path: path.stat().st_size)
-    with open(table, "r+b") as file:
-        file.seek(table.stat().st_size * tenths // 10)
-        file.write(bytes(16))
+        self.assertEqual(node.metric("quorate_node_damaged_ranges"), 0)
+        self.assertGreater(node.metric("quorate_node_records_healed_total"), 0)
 
 
 class LastingDamage(unittest.TestCase):
@@ -148,7 +121,7 @@ class LastingDamage(unittest.TestCase):
         values = {f"key-{number}": value_of(number) for number in range(KEYS)}
         for key, value in values.items():
             client.put(key, value)
-        self.assertEqual(quorate(cluster, "backup", backup)[0], 0)
+        cluster.quorate("backup", backup)
         damage_largest_table(node)
         node.start()
         cluster.wait_for_links()
@@ -161,8 +134,7 @@ class LastingDamage(unittest.TestCase):
         cluster.wait_for_links()
         for words in (("restore", backup, "--namespace=default", "--only-missing"),
                       ("backup", cluster.folder / "next")):
-            status, said = quorate(cluster, *words)
-            self.assertEqual(status, 0, said)
+            cluster.quorate(*words)
         self.assertEqual({key: client.get(key).body for key in values}, values)
 
     def test_a_node_that_cannot_start_blames_its_store(self):

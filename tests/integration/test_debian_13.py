@@ -10,8 +10,7 @@ import unittest
 
 import other_systems
 from cluster import BIN, ROOT
-from test_archive import make_archive
-from test_three_machines import make_packages
+from packages import make_archive, make_packages
 
 SECONDS_MAX = 5
 # What it starts ends with it. Its network has loopback only, unless it is to reach the mirror.

@@ -5,15 +5,9 @@ import re
 import time
 import unittest
 
-from cluster import ClusterTest, nightly, wait_until
+from cluster import ClusterTest, nightly, wait_until, with_grace
 
 KEYS = 40
-
-
-def with_grace(seconds):
-    return {"node_settings":
-            f"delete_grace_ms = {int(seconds * 1000)}; allow_short_delete_grace = true;\n"
-            "collect_every_ms = 300;"}
 
 
 def metric(node, name):

@@ -14,7 +14,7 @@ from unittest import mock
 
 import destinations
 from cluster import Cluster, die_with_parent, nightly, wait_until
-from command import begin_command, run_unattended
+from command import begin_command
 from own_network import inside, outside, run_inside
 
 THERE = "offsite:backups"
@@ -59,8 +59,7 @@ class Destination(unittest.TestCase):
         return path
 
     def quorate(self, *words: Any, status: int = 0) -> str:
-        found, said = run_unattended(self.cluster.proxies[0], *words, timeout=300)
-        self.assertEqual(found, status, said)
+        said = self.cluster.quorate(*words, status=status)
         self.assertNotIn(destinations.PASSWORD, said)
         return said
 
@@ -75,7 +74,7 @@ class Destination(unittest.TestCase):
                                                    "timeout=30s").status, 204)
 
     def await_status(self, words: str) -> None:
-        wait_until(lambda: words in run_unattended(self.cluster.proxies[0], "status")[1], 30, words)
+        wait_until(lambda: words in self.cluster.quorate("status", status=None), 30, words)
 
     def assert_restores(self, place: str, colour: str, status: int = 0) -> None:
         self.quorate("del", "default/colour")

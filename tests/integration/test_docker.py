@@ -6,7 +6,7 @@ import unittest
 
 from cluster import wait_until
 from engines import EngineTest
-from test_manual import block
+from pages import block
 
 CURL = "curl -sS --fail-with-body --retry 30 --retry-delay 2 --retry-all-errors -o answer"
 KEY = "v1/kv/default/colour"

@@ -3,7 +3,6 @@
 """An etcd that answers and is of no use all the same: it is full, its tokens expire, or it was
 restored and knows of none. Operators are told what is wrong, and nothing has to be restarted."""
 import json
-import re
 import shutil
 import unittest
 
@@ -52,8 +51,7 @@ class Faults(unittest.TestCase):
         return json.loads(self.proxy.get("/v1/cluster")[2])
 
     def gauge(self):
-        page = self.proxy.get("/metrics")[2].decode()
-        return int(re.search(rf"^{GAUGE} (\d+)$", page, re.M).group(1))
+        return self.proxy.metric(GAUGE)
 
     def fill(self):
         """Puts values until etcd has no room for more."""

@@ -55,9 +55,8 @@ class Following(ClusterTest):
 
     def refusals(self):
         """How many answers had the status 503. Before the first one the metric is not there."""
-        page = self.cluster.proxies[0].get("/metrics")[2].decode()
-        found = re.search(r'^quo_http_responses_total\{code="503"\} (\d+)$', page, re.M)
-        return int(found.group(1)) if found else 0
+        responses = self.cluster.proxies[0].metrics().get("quo_http_responses_total", {})
+        return responses.get('code="503"', 0)
 
     def assert_followed(self, deleted, *command):
         proxy = self.cluster.proxies[0]

@@ -8,11 +8,10 @@ Public addresses are those of a network of its own, which no other machine reach
 import re
 import unittest
 
+from certificates import Certificates
 from cluster import Cluster, wait_until
+from linked import SecurableCluster
 from own_network import inside, outside, run_inside
-from test_connections import metric
-from test_links import SecurableCluster
-from test_tls import Certificates
 
 WARNINGS = ("access.open", "access.readable", "cluster.open")
 
@@ -23,7 +22,7 @@ def warnings(process):
 
 
 def is_open(proxy):
-    return {name for name in WARNINGS if metric(proxy, f'quo_open{{warning="{name}"}}')}
+    return {name for name in WARNINGS if proxy.metric(f'quo_open{{warning="{name}"}}')}
 
 
 @outside
@@ -33,7 +32,7 @@ class Loopback(unittest.TestCase):
             proxy, node = cluster.proxies[0], cluster.nodes[0]
             self.assertEqual(warnings(proxy) + warnings(node), [])
             self.assertEqual(is_open(proxy), set())
-            self.assertEqual(metric(node, "quorate_node_open"), 0)
+            self.assertEqual(node.metric("quorate_node_open"), 0)
 
     def test_files_that_others_can_read(self):
         files = Certificates()
@@ -73,7 +72,7 @@ class Public(unittest.TestCase):
             self.assertEqual(is_open(proxy), {"access.open"})
             self.assertIn(f'host="0.0.0.0" port={proxy.http_port} ', proxy.log())
             self.assertEqual(warnings(node), ["cluster.open"])
-            self.assertEqual(metric(node, "quorate_node_open"), 1)
+            self.assertEqual(node.metric("quorate_node_open"), 1)
             access = cluster.folder / "access.conf"
             access.write_text('identities = ({ name = "anyone"; write = "*"; watch = true; });')
             access.chmod(0o600)

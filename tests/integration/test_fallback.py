@@ -23,10 +23,9 @@ class Fallback(ClusterTest):
                                      body=body, headers=headers)
         return answer, answer.headers["Consistency-Receipt"]
 
-    def metric(self, asked, level):
-        text = self.client.request("GET", "/metrics").body.decode()
-        line = f'quo_fallbacks_total{{asked="{asked}",level="{level}"}} '
-        return int(text.split(line)[1].split("\n")[0])
+    def fallbacks(self, asked, level):
+        return self.cluster.proxies[0].metric(
+            f'quo_fallbacks_total{{asked="{asked}",level="{level}"}}')
 
     def test_what_there_is(self):
         for namespace in ("default", "cache", "bank", "calm"):
@@ -41,7 +40,7 @@ class Fallback(ClusterTest):
         self.reads()
         self.writes()
         self.pages()
-        self.assertGreater(self.metric("strong", "eventual"), 0)
+        self.assertGreater(self.fallbacks("strong", "eventual"), 0)
         self.cluster.nodes[1].resume()
         self.cluster.nodes[0].start()
         wait_until(lambda: self.ask("GET", "default", "level=strong")[0].body == b"new", 60,

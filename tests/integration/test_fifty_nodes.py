@@ -7,24 +7,23 @@ import time
 import unittest
 from typing import Any
 
-import test_many_nodes
+import many_nodes
+from backups import BackupTest, url_of
 from cluster import Threads, wait_until
 from copies import connect_client, read_backup, read_cluster
-from test_backup import COMMAND, BackupTest
-from test_chains import url_of
-from test_connections import metric
+from preloaded import COMMAND
 
 NODES, ACCOUNTS = 48, 20
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas", "timeout_ms": 10000}]
 
 
-class Counts(test_many_nodes.ManyNodes):
+class Counts(many_nodes.ManyNodes):
     options = {"nodes": NODES, "replicas": 3}
     records_max, waits = 1000, 900
 
     def test_an_idle_node_sends_and_receives_few_frames(self) -> None:
         def count_frames() -> float:
-            return sum(metric(node, f"quorate_node_frames_{way}_total")
+            return sum(node.metric(f"quorate_node_frames_{way}_total")
                        for node in self.cluster.nodes for way in ("sent", "received"))
         wait_until(self.cluster.owes_nothing, 120, "all nodes are equal")
         began, before = time.monotonic(), count_frames()
@@ -32,7 +31,7 @@ class Counts(test_many_nodes.ManyNodes):
         self.assertLess((count_frames() - before) / (time.monotonic() - began) / NODES, 30)
 
 
-class TwoDead(test_many_nodes.TwoDead):
+class TwoDead(many_nodes.TwoDead):
     nodes = NODES
 
 

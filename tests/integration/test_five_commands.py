@@ -3,35 +3,19 @@
 """install.md and joining.md are typed as they stand, on machines with systemd. The fifth machine
 is the operator's computer, and the client's."""
 import contextlib
-import pathlib
 import re
 import shutil
 import unittest
 from typing import Iterator
 
-import test_manual_archive
-from cluster import ROOT, wait_until
+import sites
+from cluster import wait_until
 from machines import why_impossible
 from own_network import outside, run_inside
-from test_manual import block, inline
-from test_three_machines import Site
+from pages import block, inline, under
+from sites import COMPUTER, WithSsh
 
-COMPUTER = 4
 INSTALL = "apt install ./quorate-*.deb"
-# These stand in for ssh and its server. They carry a command, its input, output and exit status.
-SSH = """#!/usr/bin/python3
-import socket, sys
-with socket.socket(socket.AF_UNIX) as link:
-    link.connect(f"/machines/{sys.argv[1].partition('@')[2]}/root/ssh")
-    socket.send_fds(link, [" ".join(sys.argv[2:]).encode()], [0, 1, 2])
-    sys.exit(int(link.recv(9)))
-"""
-SSHD = """import socket, subprocess
-with socket.socket(fileno=0) as link:
-    command, files, _, _ = socket.recv_fds(link, 4096, 3)
-    link.send(b"%d" % subprocess.call(command, shell=True, cwd="/root", stdin=files[0],
-                                      stdout=files[1], stderr=files[2]))
-"""
 # Each write is tried once at each machine, on a new connection.
 WRITER = """touch written failed
 while [ ! -e stop ]; do
@@ -53,54 +37,6 @@ class Outside(unittest.TestCase):
         if why_impossible():
             self.skipTest(why_impossible())
         run_inside(self, __file__, "ip link set lo up\n")
-
-
-def under(heading: str) -> str:
-    page = (ROOT / "deploy/docs/install.md").read_text(encoding="utf-8")
-    return re.findall(rf"(?ms)^## {heading}\n.*?^```sh\n(.*?)^```$", page)[0]
-
-
-class WithSsh(Site):
-    count = 5
-
-    def setUp(self) -> None:
-        super().setUp()
-        self.lay_packages(self.first_release)
-        for number, machine in enumerate(self.machines):
-            machine.write("usr/local/bin/ssh", SSH)
-            machine.write("root/sshd.py", SSHD)
-            machine.write("etc/systemd/system/shell.socket", "[Socket]\nListenStream=/root/ssh\n"
-                          "Accept=yes\n[Install]\nWantedBy=sockets.target\n")
-            machine.write("etc/systemd/system/shell@.service", "[Service]\nStandardInput=socket\n"
-                          "ExecStart=/usr/bin/python3 /root/sshd.py\n")
-            self.type(number, "chmod +x /usr/local/bin/ssh; systemctl enable --now shell.socket")
-
-    def install(self) -> None:
-        self.machines.at_once(range(self.count), lambda n: self.type(n, under("Before you begin")))
-
-    def join(self, number: int, options: str = "", file: str = "cluster.secret",
-             fails: bool = False) -> str:
-        return self.type(COMPUTER, f"ssh root@10.0.0.{number + 1} quorate join {options} <{file}",
-                         fails)
-
-    def path(self, number: int, name: str) -> pathlib.Path:
-        return self.machines[number].root / name
-
-    def assert_refused(self, number: int, why: str, options: str = "",
-                       file: str = "cluster.secret") -> None:
-        look = "ls -lR --full-time /etc/quorate; systemctl show -p MainPID quorate-{node,proxy}"
-        before = self.type(number, look)
-        self.assertIn(why, self.join(number, options, file, fails=True))
-        self.assertEqual(self.type(number, look), before)
-
-    def await_well(self, number: int) -> str:
-        return self.type(number, "for _ in {1..30}; do quorate status >/dev/null && break; "
-                                 "sleep 2; done; quorate status")
-
-    def reboot(self, number: int) -> None:
-        self.machines[number].switch_off()
-        self.machines[number].boot()
-        self.machines[number].await_booted()
 
 
 class Page(WithSsh):
@@ -252,7 +188,7 @@ class Mishaps(WithSsh):
         self.assertEqual(self.type(0, "quorate get default/colour"), "blue")
 
 
-class FromArchive(test_manual_archive.FromArchive, WithSsh):
+class FromArchive(sites.FromArchive, WithSsh):
     def test_the_five_commands_and_a_proxy_that_lags_in_a_rotation(self) -> None:
         self.machines.at_once(range(self.count),
                               lambda number: self.type(number, block("packages", "useradd")))

@@ -12,7 +12,7 @@ import unittest
 import http2
 from client import curl, target
 from cluster import ClusterTest
-from test_connections import LIVE, connect, read_answer
+from raw_http import LIVE, connect, read_answer
 
 MIB = 1024 * 1024
 CHUNKED = "Transfer-Encoding: chunked\r\n"
@@ -201,9 +201,7 @@ class Uploads(ClusterTest):
                 self.assertEqual(self.requests() - before, 2, "one, and the one that counts")
 
     def requests(self):
-        lines = self.proxy.get("/metrics")[2].decode().splitlines()
-        return int([line.split()[1] for line in lines
-                    if line.startswith("quo_http_requests_total ")][0])
+        return self.proxy.metric("quo_http_requests_total")
 
     def test_the_head_is_enough(self):
         for fields in ("", "Expect: 100-continue\r\n"):

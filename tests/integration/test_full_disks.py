@@ -8,9 +8,8 @@ import unittest
 
 from client import new_key
 from cluster import Cluster, wait_until
-from command import run_command
 from own_network import inside, outside, run_inside
-from test_status import await_trouble
+from troubles import await_trouble
 
 MIB = 1 << 20
 # All three nodes keep their data on this disk.
@@ -31,9 +30,6 @@ class FullDisks(unittest.TestCase):
 
 @inside
 class Inside(unittest.TestCase):
-    def quorate(self, *words):
-        run_command(self.cluster.proxies[0], *words, status=0)
-
     def succeed(self, method, path, body=None, headers=None):
         answer = self.client.request(method, path, body, headers)
         self.assertLess(answer.status, 300, answer)
@@ -63,7 +59,7 @@ class Inside(unittest.TestCase):
         for path in ("timelines/social/t", "sets/social/s", "counters/social/c"):
             self.assertEqual(self.succeed("DELETE", f"/v1/{path}").json["deleted"], 1)
         self.assertEqual(self.client.get("b", namespace="bank").status, 404)
-        self.quorate("namespace", "remove", "cache", "--yes")
+        self.cluster.quorate("namespace", "remove", "cache", "--yes")
 
     def test_it_can_be_emptied(self):
         with Cluster(node_settings=SETTINGS) as self.cluster:
@@ -73,7 +69,7 @@ class Inside(unittest.TestCase):
             self.delete_all_kinds()
             self.assertEqual(self.client.put("more", b"1").slug, "storage-full")
             self.assertIn("disk_reserve_bytes", self.cluster.nodes[0].log())
-            self.quorate("del", "--prefix", "default/photo-")
+            self.cluster.quorate("del", "--prefix", "default/photo-")
             wait_until(lambda: self.client.put("more", b"1", "level=all").status == 204, 60,
                        "the space is back")
 

@@ -3,12 +3,10 @@
 """Namespaces go from three replicas to five while clients use them and nodes die."""
 import json
 import random
-import subprocess
 import unittest
 
 from client import new_key
-from cluster import PATIENCE, Cluster, Threads, wait_until
-from command import run_command
+from cluster import Cluster, Threads, wait_until
 
 KEYS, ACCOUNTS, CLIENTS = 300, 8, 2
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas", "n": 3, "timeout_ms": 10000},
@@ -27,10 +25,7 @@ class Growth(unittest.TestCase):
         self.paid = [0] * CLIENTS
 
     def expect(self, words, *arguments, status=0):
-        done = run_command(self.cluster.proxies[0], *arguments, stdin=subprocess.DEVNULL,
-                           timeout=120 * PATIENCE)
-        said = " ".join((done.stdout + done.stderr).split())
-        self.assertEqual(done.returncode, status, said)
+        said = " ".join(self.cluster.quorate(*arguments, status=status).split())
         self.assertIn(words, said)
         return said
 

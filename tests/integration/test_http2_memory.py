@@ -49,8 +49,7 @@ class LittleMemoryTest(ClusterTest):
 
     def floods(self):
         """How many connections the proxy has closed because of their header fields."""
-        page = self.proxy.get("/metrics")[2].decode()
-        return int(re.search(r'(?m)^quo_http_floods_total{kind="headers"} (\d+)$', page)[1])
+        return self.proxy.metric('quo_http_floods_total{kind="headers"}')
 
     def assert_cut_off(self, requests):
         """The limit on header fields must close the connection, not some mistake in the frames."""

@@ -13,9 +13,9 @@ import yaml
 
 from buildah import Buildah, Container, new_network
 from cluster import ROOT, wait_until
+from manifests import FOLDER, objects
+from pages import blocks_of
 from releases import call
-from test_containers import FOLDER, objects
-from test_manual import blocks_of
 
 ADD_TOKEN = "quorate token add shop --write default".split()
 KILL_AND_RESTART = "kill -9 $(cat /var/lib/quorate/proxy-2.pid); quorate try restart proxy-2"

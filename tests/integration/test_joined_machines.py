@@ -16,8 +16,8 @@ import other_systems
 from cluster import ROOT, wait_until
 from machines import why_impossible
 from own_network import outside, run_inside
-from test_five_commands import COMPUTER, WithSsh, under
-from test_manual import block
+from pages import block, under
+from sites import COMPUTER, WithSsh
 
 POLL_SECONDS = 2
 METRIC = re.compile(r"\b(?:quo|quorate|process)_\w+")

@@ -11,10 +11,8 @@ import unittest
 from collections.abc import Iterator
 
 from cluster import Cluster, Process, nightly, wait_until
-from test_damage import HEALING_SECONDS, damage_largest_table
-from test_deletes import metric
-from test_operators import quorate
-from test_stored_data import find_archive, unpack
+from damage import HEALING_SECONDS, damage_largest_table
+from stored_data import find_archive, unpack
 
 PHOTOS = {f"photo/{number:02}": random.Random(number).randbytes(200000) for number in range(20)}
 RESERVE = "QUORATE_NODE_DISK_RESERVE_BYTES"
@@ -50,7 +48,8 @@ class NewStore(unittest.TestCase):
         self.cluster.wait_for_links()
         # The end of the first listing may start a compaction.
         wait_until(lambda: self.client.request("GET", "/v1/kv/bank?order=key").status == 200 and
-                   metric(self.node, "compactions_running") == 0, 30, "the tables are at rest")
+                   self.node.metric("quorate_node_compactions_running") == 0, 30,
+                   "the tables are at rest")
         for prefix, count in (("photo/1", 10), ("user/199", 11)):
             before = count_bytes_read(self.node)
             page = self.client.request("GET", f"/v1/kv/default?order=key&prefix={prefix}")
@@ -69,7 +68,7 @@ class NewStore(unittest.TestCase):
         self.cluster.wait_for_links()
         self.assertEqual((self.count_unreadable("all"), self.count_unreadable("strong")), (1, 0))
         wait_until(lambda: self.count_unreadable("all") == 0, HEALING_SECONDS, "the value is back")
-        self.assertEqual(metric(self.node, "records_healed_total"), 1)
+        self.assertEqual(self.node.metric("quorate_node_records_healed_total"), 1)
 
     @nightly
     def test_large_values_whose_stubs_are_damaged_are_taken_from_the_others(self) -> None:
@@ -81,10 +80,11 @@ class NewStore(unittest.TestCase):
         wait_until(lambda: self.client.get("photo/00", "level=all").status == 500, 30,
                    "the damage is found")
         self.assertEqual(self.count_unreadable("strong"), 0)
-        wait_until(lambda: metric(self.node, "damaged_ranges") == 0, HEALING_SECONDS, "it heals")
+        wait_until(lambda: self.node.metric("quorate_node_damaged_ranges") == 0, HEALING_SECONDS,
+                   "it heals")
         self.assertEqual(self.count_unreadable("all"), 0)
         self.assertEqual(self.client.get("deleted", "level=all").status, 404)
-        self.assertEqual(metric(self.node, "records_healed_total"), len(PHOTOS) + 1)
+        self.assertEqual(self.node.metric("quorate_node_records_healed_total"), len(PHOTOS) + 1)
 
 
 class UnreadyCluster(Cluster):
@@ -113,13 +113,15 @@ class StoreWithoutIndex(unittest.TestCase):
 
     def wait_for_index(self) -> None:
         self.cluster.wait_for_links()
-        wait_until(lambda: metric(self.node, "unindexed_partitions") == 0, 60, "it is indexed")
+        wait_until(lambda: self.node.metric("quorate_node_unindexed_partitions") == 0, 60,
+                   "it is indexed")
 
     def test_status_shows_the_progress_and_compare_finds_a_wrong_index(self) -> None:
         other = self.cluster.nodes[1]
-        wait_until(lambda: metric(other, "unindexed_partitions") == 0, 60, "another node is done")
-        wait_until(lambda: "1024 partitions left to index" in quorate(self.cluster, "status")[1],
-                   60, "status shows what is left")
+        wait_until(lambda: other.metric("quorate_node_unindexed_partitions") == 0, 60,
+                   "another node is done")
+        wait_until(lambda: "1024 partitions left to index" in
+                   self.cluster.quorate("status", status=None), 60, "status shows what is left")
         # With the other's file, the node takes its empty index for complete.
         self.node.terminate()
         shutil.copy(other.data / "store" / "UNINDEXED", self.node.data / "store")
@@ -129,12 +131,11 @@ class StoreWithoutIndex(unittest.TestCase):
         wait_until(self.cluster.owes_nothing, 60, "all replicas are equal")
         partition = next(str(number) for number in range(1024) if self.client.request(
             "GET", f"/v1/kv/cache?prefix=key-&partitions={number}-{number}").json["keys"])
-        status, said = quorate(self.cluster, "compare", partition)
-        self.assertEqual(status, 1, said)
+        said = self.cluster.quorate("compare", partition, status=1)
         self.assertRegex(said, "node-3 .* key index wrong")
         self.assertIn("the node rebuilds the index", self.node.log())
         self.wait_for_index()
-        self.assertEqual(quorate(self.cluster, "compare", partition)[0], 0)
+        self.cluster.quorate("compare", partition)
 
 
 if __name__ == "__main__":

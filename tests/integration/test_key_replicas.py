@@ -5,7 +5,6 @@ import unittest
 
 from client import target
 from cluster import ClusterTest, wait_until
-from command import run_command
 
 
 class KeyReplicas(ClusterTest):
@@ -18,10 +17,6 @@ class KeyReplicas(ClusterTest):
 
     def states(self, key):
         return {one["node"]: one["state"] for one in self.look(key)["replicas"]}
-
-    def command(self, *arguments):
-        run = run_command(self.cluster.proxies[0], "key", *arguments)
-        return run.returncode, run.stdout + run.stderr
 
     def test_one_that_was_away_has_the_old_value(self):
         away = self.cluster.nodes[2]
@@ -37,14 +32,12 @@ class KeyReplicas(ClusterTest):
         self.assertEqual(found["agree"], 2, found)
         self.assertEqual({one.get("size") for one in found["replicas"]}, {100000, None})
         self.assertIn(f"{away.name} did not answer", found["summary"])
-        status, text = self.command(f"{self.namespace}/{key}")
-        self.assertEqual(status, 1, text)
+        text = self.cluster.quorate("key", f"{self.namespace}/{key}", status=1)
         self.assertRegex(text, rf"\n{away.name} +silent\n")
         away.resume()
         wait_until(lambda: self.look(key)["agree"] == 3, 60, "the last one has it too")
-        status, text = self.command(f"{self.namespace}/{key}")
-        self.assertEqual((status, text.split("\n")[0]),
-                         (0, "All 3 replicas have the newest value."))
+        text = self.cluster.quorate("key", f"{self.namespace}/{key}")
+        self.assertEqual(text.split("\n")[0], "All 3 replicas have the newest value.")
 
     def test_no_value_and_nonsense(self):
         self.assertEqual(set(self.states(self.prefix).values()), {"absent"})
@@ -55,8 +48,7 @@ class KeyReplicas(ClusterTest):
         answer = self.client.request("PUT", target(self.namespace, "x") + "/replicas", body=b"x")
         self.assertEqual(answer.status, 405)
         self.assertIn("%2F", answer.problem["detail"])
-        status, text = self.command("cache")
-        self.assertEqual((status, "NAMESPACE/KEY" in text), (2, True), text)
+        self.assertIn("NAMESPACE/KEY", self.cluster.quorate("key", "cache", status=2))
 
 
 if __name__ == "__main__":

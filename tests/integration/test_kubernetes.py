@@ -11,7 +11,7 @@ import destinations
 from buildah import Buildah
 from cluster import ROOT
 from engines import EngineTest
-from test_manual import block
+from pages import block
 
 PROGRAMS = {
     "kubernetes-server=1.34.3": ["kube-apiserver", "kube-controller-manager", "kube-scheduler",

@@ -4,7 +4,7 @@
 import unittest
 
 from cluster import FAKETIME, wait_until
-from test_periods import KINDS, PeriodTest, milliseconds, moment
+from periods import KINDS, PeriodTest, milliseconds, moment
 
 
 class SlowProxy(PeriodTest):

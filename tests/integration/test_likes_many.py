@@ -3,10 +3,10 @@
 """The same with 100,000 likes."""
 import unittest
 
-import test_likes
+import likes
 
 
-class ManyLikes(test_likes.Likes):
+class ManyLikes(likes.Likes):
     count, measured = 100000, 4000
 
 

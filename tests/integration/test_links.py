@@ -5,74 +5,19 @@ closed to those without a certificate."""
 import contextlib
 import http.client
 import os
-import pathlib
-import re
 import shutil
 import signal
 import socket
 import ssl
 import subprocess
-import tempfile
 import threading
 import unittest
 
-import test_containers
-from cluster import BIN, PATIENCE, ROOT, Threads, wait_until
-from test_connections import metric
-from test_seats import SeatedCluster
+from cluster import BIN, PATIENCE, Threads, wait_until
+from linked import SecurableCluster
+from manifests import health_check, probes
 
 FRAME_OF_HTTP = b"GET / HTTP/1.1\r\n\r\n"
-
-
-class SecurableCluster(SeatedCluster):
-    """Has an authority, and a certificate for each member. `mode` is that of all it starts."""
-
-    def __init__(self, mode):
-        self.authority = pathlib.Path(tempfile.mkdtemp(prefix="quorate-links-"))
-        self.authority.rmdir()
-        super().__init__(nodes=3, proxies=2, proxy_settings="loops = 1; stop_delay = 0;")
-        self.certify("--authority", self.authority)
-        self.certify("--member", "proxy", self.authority)
-        for process in self.processes():
-            process.mode = None
-            self.set_mode(process, mode)
-
-    def certify(self, *arguments):
-        subprocess.run([ROOT / "deploy" / "make-certificate", *arguments], check=True,
-                       stdout=subprocess.DEVNULL)
-
-    def certificate(self, process):
-        """The path without its ending."""
-        who = process.replica if process in self.nodes else "proxy"
-        self.certify("--member", who, self.authority)
-        return self.authority / who
-
-    def set_mode(self, process, mode):
-        """From its next start on."""
-        text = re.sub(r"cluster : \{.*\};\n", "", process.config.read_text())
-        if mode != "off":
-            path = self.certificate(process)
-            text += (f'cluster : {{ tls = "{mode}"; certificate = "{path}.pem"; '
-                     f'key = "{path}.key"; authority = "{self.authority}/authority.pem"; }};\n')
-        process.config.write_text(text)
-        process.mode = mode
-        if mode == "only" and process in self.nodes:
-            process.context = self.context(certified=True)
-
-    def context(self, certified, who="proxy"):
-        context = ssl.create_default_context(cafile=self.authority / "authority.pem")
-        if certified:
-            context.load_cert_chain(self.authority / f"{who}.pem", self.authority / f"{who}.key")
-        return context
-
-    def plain_links(self):
-        return sum(metric(process, name) for processes, name in (
-            (self.nodes, "quorate_node_links_plain"), (self.proxies, "quo_links_plain"))
-            for process in processes)
-
-    def _end(self):
-        super()._end()
-        shutil.rmtree(self.authority, ignore_errors=True)
 
 
 class Balancer:
@@ -212,11 +157,11 @@ class Only(unittest.TestCase):
     def test_probes_of_containers_need_no_change(self):
         """Runs them as deploy/container has them, at these ports."""
         for process, kind in ((self.node, "node"), (self.cluster.proxies[0], "proxy")):
-            command, port = test_containers.health_check(kind)
+            command, port = health_check(kind)
             command = [word.replace(f":{port}/", f":{process.http_port}/") for word in command]
             with self.subTest(command):
                 subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-            for path, scheme in test_containers.probes(f"quorate-{kind}"):
+            for path, scheme in probes(f"quorate-{kind}"):
                 with self.subTest(kind=kind, path=path):
                     self.assertEqual(scheme, "HTTP")
                     connection = http.client.HTTPConnection("127.0.0.1", process.http_port)
@@ -226,8 +171,8 @@ class Only(unittest.TestCase):
 
     def test_certificates_are_renewed(self):
         """Links that are up stay up; what is no good is not taken."""
-        before = metric(self.node, "quorate_node_certificate_expires_seconds")
-        connects = metric(self.node, "quorate_node_disconnects_total")
+        before = self.node.metric("quorate_node_certificate_expires_seconds")
+        connects = self.node.metric("quorate_node_disconnects_total")
         path = self.cluster.authority / f"{self.node.replica}.pem"
         kept = path.read_bytes()
         path.write_bytes((self.cluster.authority / "proxy.pem").read_bytes())
@@ -238,13 +183,13 @@ class Only(unittest.TestCase):
             path.with_suffix("." + end).unlink()
         # The end is counted in seconds.
         wait_until(lambda: self.renew(before), 10, "the certificate ends later")
-        self.assertEqual(metric(self.node, "quorate_node_disconnects_total"), connects)
+        self.assertEqual(self.node.metric("quorate_node_disconnects_total"), connects)
         self.assert_serves()
 
     def renew(self, before):
         path = self.cluster.certificate(self.node)
         self.reload(self.node)
-        later = metric(self.node, "quorate_node_certificate_expires_seconds") > before
+        later = self.node.metric("quorate_node_certificate_expires_seconds") > before
         if not later:
             path.with_suffix(".pem").unlink()
         return later

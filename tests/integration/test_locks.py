@@ -8,7 +8,6 @@ import contextvars
 import functools
 import json
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -82,8 +81,8 @@ class Locks(unittest.TestCase):
         return sorted(self.q.keys("bank", key))
 
     def requests(self) -> int:
-        text = self.cluster.proxies[0].get("/metrics")[2].decode()
-        return sum(map(int, re.findall(r"^quo_http_responses_total\S* (\d+)$", text, re.M)))
+        return int(sum(self.cluster.proxies[0].metrics().get("quo_http_responses_total", {})
+                       .values()))
 
     def test_waiting_and_releasing(self) -> None:
         for hold in self.in_python, self.in_node:

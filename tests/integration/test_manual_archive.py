@@ -2,16 +2,13 @@
 # labels: integration night
 """by-hand.md and the other operators' pages are typed on machines that have the archive, with the
 commands of packages.md in the place of each `apt install`."""
-import re
-import shutil
 import unittest
 
-import test_manual
+import operating
 from machines import why_impossible
 from own_network import outside, run_inside
-from test_archive import make_archive
-from test_manual import block
-from test_three_machines import Site
+from pages import block
+from sites import FromArchive
 
 
 @outside
@@ -20,16 +17,6 @@ class Outside(unittest.TestCase):
         if why_impossible():
             self.skipTest(why_impossible())
         run_inside(self, __file__, "ip link set lo up\n")
-
-
-class FromArchive(Site):
-    def make_releases(self, release):
-        shutil.copytree(make_archive(release).parent, self.first_release)
-
-    def read_page(self):
-        # The first installation on a machine also names curl.
-        page = re.sub(r"apt install .* curl\n", block("packages", "useradd"), super().read_page())
-        return re.sub(r"apt install .*\n", block("packages", "daemon-reload"), page)
 
 
 class Installing(FromArchive):
@@ -45,15 +32,15 @@ class Installing(FromArchive):
         self.type(1, "systemctl start quorate-backup && systemctl is-enabled quorate-node")
 
 
-class Changing(FromArchive, test_manual.Changing):
+class Changing(FromArchive, operating.Changing):
     pass
 
 
-class Guarding(FromArchive, test_manual.Guarding):
+class Guarding(FromArchive, operating.Guarding):
     pass
 
 
-class Repairing(FromArchive, test_manual.Repairing):
+class Repairing(FromArchive, operating.Repairing):
     pass
 
 

@@ -193,7 +193,7 @@ class ProxyWithAnotherMap(unittest.TestCase):
 
         wait_until(names_the_refusal, 30, "the proxy says why it is not ready")
         wait_until(lambda: "event=map.refused" in proxy.log(), 10, "the log says so")
-        self.assertIn(b"\nquo_partitions_refusing_map 1\n", proxy.get("/metrics")[2])
+        self.assertEqual(proxy.metric("quo_partitions_refusing_map"), 1)
         for _ in range(3):
             client.get("other", "level=strong")
         self.assertEqual(proxy.log().count("event=map.refused"), 1)

@@ -2,7 +2,6 @@
 # labels: integration sanitized
 """Several timelines, read as one."""
 import json
-import re
 import unittest
 
 from cluster import ClusterTest, in_threads, wait_until
@@ -77,7 +76,7 @@ class MergedPages(ClusterTest):
 
     def test_keyed_entries_come_from_memory_in_one_round_trip(self):
         def hits():
-            return sum(int(re.search(rb"head_hits_total (\d+)", node.get("/metrics")[2])[1])
+            return sum(node.metric("quorate_node_record_cache_head_hits_total")
                        for node in self.cluster.nodes)
         names, entries, before = self.names(3), [], hits()
         for number, ttl in enumerate(({}, {"ttl": "1h"})):

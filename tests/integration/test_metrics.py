@@ -11,7 +11,7 @@ import unittest
 
 from client import Answer
 from cluster import ROOT, TIMEOUT_MS, ClusterTest, wait_until
-from test_http import parse_metrics
+from exposition import parse_metrics
 
 # Names that dashboards may use, though promtool finds fault with them.
 KEPT = re.compile(r"^(# \w+ )?quo_counter_additions_total\b.*\n", re.M)

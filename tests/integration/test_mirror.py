@@ -11,11 +11,11 @@ import unittest
 from typing import Any
 
 import releases
+from backups import NAMESPACES, ChainTest, deliver, url_of
 from cluster import ROOT, Threads, wait_until
 from copies import read_backup
 from javascript import quorate
-from test_backup import COMMAND, NAMESPACES, deliver
-from test_chains import ChainTest, url_of
+from preloaded import COMMAND
 
 ACCOUNTS = 40
 

@@ -5,7 +5,6 @@ bank has to wait for is counted in bytes, so the machine's speed does not matter
 import json
 import os
 import pathlib
-import re
 import socket
 import struct
 import tempfile
@@ -32,9 +31,6 @@ class Neighbours(unittest.TestCase):
                 "TEST_DISK_SYNC_US": "1000"}
         self.enterContext(self.cluster)
         self.proxy = self.cluster.proxies[0]
-
-    def metric(self, name):
-        return int(re.search(rf"^{name} (\d+)$", self.proxy.get("/metrics")[2].decode(), re.M)[1])
 
     def test_the_log_waits_for_no_whole_table(self):
         """A write buffer holds 16 of these values, and then becomes a table."""
@@ -78,7 +74,8 @@ class Neighbours(unittest.TestCase):
                         socket.create_connection(("127.0.0.1", self.proxy.http_port), 60))
                     link.setblocking(False)
                     link.send(upload)
-            wait_until(lambda: self.metric("quo_http_queued_total") >= 85, 30, "most of them wait")
+            wait_until(lambda: self.proxy.metric("quo_http_queued_total") >= 85, 30,
+                       "most of them wait")
             self.assertLess(self.proxy.memory() - before, 70 * MIB)
             self.proxy.kill()
 

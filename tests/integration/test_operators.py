@@ -4,11 +4,6 @@
 import unittest
 
 from cluster import Cluster, wait_until
-from command import run_unattended
-
-
-def quorate(cluster, *arguments):
-    return run_unattended(cluster.proxies[0], *arguments)
 
 
 class Operators(unittest.TestCase):
@@ -20,12 +15,8 @@ class Operators(unittest.TestCase):
         self.cluster.__enter__()
         self.addCleanup(self.cluster.__exit__, None, None, None)
 
-    def quorate(self, *arguments):
-        return quorate(self.cluster, *arguments)
-
     def refuse(self, words, *arguments):
-        status, output = self.quorate(*arguments, "--yes")
-        self.assertEqual(status, 1, output)
+        output = self.cluster.quorate(*arguments, "--yes", status=1)
         self.assertIn(words, output)
 
     def test_a_replacement_survives_its_operator(self):
@@ -38,23 +29,21 @@ class Operators(unittest.TestCase):
         self.refuse("The cluster cannot be changed in this way (400 bad-body)\n  The node at",
                     "add", f"node-5=127.0.0.1:{old.port}")
         old.pause()  # the plan waits until somebody says that this one never comes back
-        status, output = self.quorate(*change, "--no-wait")
-        self.assertEqual(status, 0, output)
-        wait_until(lambda: "plan" in self.quorate("status")[1], 30, "the proxy knows of the plan")
+        self.cluster.quorate(*change, "--no-wait")
+        wait_until(lambda: "plan" in self.cluster.quorate("status", status=None), 30,
+                   "the proxy knows of the plan")
         self.refuse("is under way", "remove", "node-1")
         new.pause()  # whoever repeats the command now joins the plan all the same
-        status, output = self.quorate(*change, "--no-wait")
-        self.assertEqual(status, 0, output)
+        self.cluster.quorate(*change, "--no-wait")
         new.resume()
-        status, output = self.quorate(*change, "--destroyed")
-        self.assertEqual(status, 0, output)
-        status, output = self.quorate(*change)
-        self.assertEqual(status, 0, output)
+        self.cluster.quorate(*change, "--destroyed")
+        output = self.cluster.quorate(*change)
         self.assertIn("this was done before", output)
-        status, output = self.quorate("add", f"node-4=127.0.0.1:{new.port}", "--yes")
-        self.assertEqual((status, output), (0, "The cluster has node-4: this was done before.\n"))
+        output = self.cluster.quorate("add", f"node-4=127.0.0.1:{new.port}", "--yes")
+        self.assertEqual(output, "The cluster has node-4: this was done before.\n")
         new.pause()
-        wait_until(lambda: "node-4 has been silent" in self.quorate("status")[1], 30, "its silence")
+        wait_until(lambda: "node-4 has been silent" in self.cluster.quorate("status", status=None),
+                   30, "its silence")
         self.refuse("node-4 does not answer", "add", f"node-4=127.0.0.1:{new.port}")
         new.resume()
         old.resume()
@@ -65,8 +54,7 @@ class Operators(unittest.TestCase):
         """Whoever repeats a removal learns that it was done; whoever mistypes a name, that there is
         no such node."""
         said = r"node-2 is not in the cluster: it was removed at 20\d\d-\d\d-\d\dT[0-9:]+Z\.\n"
-        status, output = self.quorate("remove", "node-2", "--yes")
-        self.assertEqual(status, 0, output)
+        output = self.cluster.quorate("remove", "node-2", "--yes")
         self.assertRegex(output, f"^{said}$")
         self.refuse("no node node-9.", "remove", "node-2", "node-9")
         self.refuse("no node node-9.", "replace", "node-9", f"node-4=127.0.0.1:{new.port}")

@@ -15,13 +15,13 @@ import httpx
 
 import beat
 import javascript
+from access import TOKENS
 from client_cases import SUITE, Play
+from client_suite import NAMESPACES
 from cluster import Cluster, wait_until
 from javascript import quorate
 from nginx import compressing_nginx
 from refusals import SIZE, RefusingTest, Upload
-from test_access import TOKENS
-from test_client_libraries import NAMESPACES
 
 
 def slug_of(body: str) -> str:

@@ -2,7 +2,6 @@
 # labels: integration
 """Listing an outbox does not read the tombstones of delivered messages, whatever their names."""
 import json
-import re
 import unittest
 
 from chance import drawn
@@ -26,9 +25,7 @@ class Outbox(ClusterTest):
             self.assertEqual(answer.body.count(b'"status":204'), len(lines), answer)
 
     def skipped(self):
-        return sum(int(re.search(r"(?m)^quorate_node_skipped_total (\d+)$",
-                                 node.get("/metrics")[2].decode())[1])
-                   for node in self.cluster.nodes)
+        return sum(node.metric("quorate_node_skipped_total") for node in self.cluster.nodes)
 
     def skipped_by_listing(self, keys, level):
         before = self.skipped()

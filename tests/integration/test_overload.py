@@ -13,7 +13,7 @@ import unittest
 import beat
 import http2
 from cluster import Cluster, wait_until
-from test_periods import moment
+from periods import moment
 
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas"}, {"id": 2, "name": "feed", "kind": "crdt"}]
 LINES = "Content-Type: application/x-ndjson\r\n"

@@ -1,57 +1,18 @@
 #!/usr/bin/env python3
 # labels: integration sanitized
 """A write with not-after never replaces one with the same moment as not-before."""
-import base64
 import contextlib
-import datetime
-import hmac
 import json
 import time
 import unittest
 
+from batches import LINES
 from client import new_key
-from cluster import ClusterTest, in_threads, wait_until
-from test_batch import LINES
+from cluster import in_threads, wait_until
+from periods import KINDS, PeriodTest, forge, milliseconds, moment
 
 JSON = {"Content-Type": "application/json"}
 PAST, FUTURE = "2020-01-01T00:00:00Z", "2200-01-01T00:00:00Z"
-KINDS = ("default", "bank", "cache", "social")
-DERIVED = b"quorate session token\0"
-
-
-def moment(seconds):
-    time = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=seconds)
-    return time.isoformat(timespec="milliseconds").replace("+00:00", "Z")
-
-
-def milliseconds(text):
-    return round(datetime.datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp() * 1000)
-
-
-def forge(token, cluster, hlc):
-    """Raises a token's highest version, as anybody can who knows the cluster's id."""
-    raw = bytearray(base64.urlsafe_b64decode(token + "==")[:-16])
-    raw[5:13] = hlc.to_bytes(8, "big")
-    signature = hmac.digest(DERIVED + bytes.fromhex(cluster), raw, "sha256")[:16]
-    return base64.urlsafe_b64encode(raw + signature).decode().rstrip("=")
-
-
-class PeriodTest(ClusterTest):
-    def batch(self, query, *lines, client=None):
-        body = "\n".join(json.dumps({"key": self.prefix, "level": "quorum", **line})
-                         for line in lines)
-        answer = (client or self.client).request("POST", f"/v1/batch?{query}", body.encode(), LINES)
-        self.assertEqual(answer.status, 200, answer)
-        return [json.loads(line) for line in answer.body.splitlines()[:-1]]
-
-    def write(self, query, *lines):
-        answers = self.batch(query, *lines)
-        self.assertEqual({answer["outcome"] for answer in answers}, {"applied"}, answers)
-        return answers
-
-    def assert_too_late(self, answer):
-        self.assertEqual((answer.status, answer.slug, answer.problem["outcome"]),
-                         (409, "too-late", "not-applied"), answer)
 
 
 class Periods(PeriodTest):

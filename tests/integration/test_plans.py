@@ -12,7 +12,6 @@ import unittest
 
 from cluster import PATIENCE, Cluster, Threads, wait_until
 from command import begin_command
-from test_hints import hints
 
 KEYS = 60
 SLOW_COPY = "repair_bytes_per_second = 1048576;"  # The plan lasts until it is cancelled.
@@ -156,8 +155,13 @@ class Plans(unittest.TestCase):
         # A hint for a node that was only slow would soon be delivered.
         dead, = (node["replica"] for node in self.get("/v1/cluster/map")["nodes"]
                  if node["name"] == "node-2")
-        wait_until(lambda: client.put(next(keys), b"", "level=eventual")
-                   and hints(new, target=dead), 30, "the new node has a hint for the dead one")
+
+        def has_hint():
+            hints = new.metrics().get("quorate_node_hints", {})
+            return any(count for labels, count in hints.items() if f'target="{dead}"' in labels)
+
+        wait_until(lambda: client.put(next(keys), b"", "level=eventual") and has_hint(), 30,
+                   "the new node has a hint for the dead one")
         # After four seconds the plan drops the dead node, whose hints then go to the others. On a
         # busy machine, the command can take longer than that to start.
         self.assertLess(client.request("POST", f"/v1/cluster/plans/{plan}:cancel").status, 300)

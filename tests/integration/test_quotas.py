@@ -7,7 +7,6 @@ import unittest
 
 from client import new_key
 from cluster import ClusterTest, wait_until
-from command import run_command
 
 JSON = {"Content-Type": "application/json"}
 NDJSON = {"Content-Type": "application/x-ndjson"}
@@ -25,9 +24,6 @@ class Quotas(ClusterTest):
         {"id": 8, "name": "pages", "kind": "lww", "timeout_ms": 10000, "bytes_max": 10000},
         {"id": 9, "name": "likes", "kind": "crdt", "timeout_ms": 10000, "bytes_max": 10000}]}
 
-    def quorate(self, *words):
-        return run_command(self.cluster.proxies[0], *words, status=0).stdout
-
     def await_space(self, name, least, most):
         def is_shown():
             text = self.cluster.client().request("GET", "/metrics").body.decode()
@@ -44,7 +40,8 @@ class Quotas(ClusterTest):
         for key in ("a", "b"):
             self.assertEqual(client.put(key, bytes(60000), "level=all").status, 204)
         self.await_space("shop", 120000, 121000)
-        self.assertRegex(self.quorate("namespace", "list"), r"(?m)^shop .* none +120 kB +100 kB$")
+        self.assertRegex(self.cluster.quorate("namespace", "list"),
+                         r"(?m)^shop .* none +120 kB +100 kB$")
         for answer in (client.put("c", b"1"), client.add("c", 1), client.patch("c", {"a": 1})):
             self.assert_refused(answer)
         lines = [{"op": "delete", "ns": "shop", "key": "a"},
@@ -72,7 +69,7 @@ class Quotas(ClusterTest):
         self.assert_refused(client.request("POST", "/v1/sets/feed/s:add", elements, JSON))
         self.assertLess(client.request("POST", "/v1/sets/feed/s:remove", elements, JSON).status,
                         300)
-        self.quorate("namespace", "set", "feed", "--bytes-max", "1MiB")
+        self.cluster.quorate("namespace", "set", "feed", "--bytes-max", "1MiB")
         self.assertLess(client.request("POST", "/v1/timelines/feed/t", b"1").status, 300)
 
     def test_a_repeated_write_gets_its_first_answer_at_the_quota(self):
@@ -150,10 +147,10 @@ class Quotas(ClusterTest):
         self.await_space("pages", 8000, 9000)
 
     def test_sizes_and_times_are_taken_as_people_write_them(self):
-        self.quorate("namespace", "add", "sized", "--kind", "lww")
+        self.cluster.quorate("namespace", "add", "sized", "--kind", "lww")
         for size, ttl, wanted in (("10 GB", "2 hours", (10 ** 10, 7200)),
                                   ("1.5gib", "0.5m", (3 << 29, 30))):
-            self.quorate("namespace", "set", "sized", "--bytes-max", size, "--ttl", ttl)
+            self.cluster.quorate("namespace", "set", "sized", "--bytes-max", size, "--ttl", ttl)
             found = json.loads(self.cluster.proxies[0].get("/v1/cluster/map")[2])["namespaces"]
             self.assertEqual([(one["bytes_max"], one["ttl"]) for one in found
                               if one["name"] == "sized"], [wanted])
@@ -185,11 +182,11 @@ class Quotas(ClusterTest):
         self.assertEqual(entries(), [False, True])
 
         with tempfile.TemporaryDirectory() as folder:
-            self.quorate("backup", folder, "--namespace", "cache", "--namespace", "news")
+            self.cluster.quorate("backup", folder, "--namespace", "cache", "--namespace", "news")
             for key in wanted:
                 client.delete(key)
             client.request("DELETE", "/v1/timelines/news/t")
-            self.quorate("restore", folder)
+            self.cluster.quorate("restore", folder)
         self.assertEqual((hours(), entries()), (wanted, [False, True]))
 
 

@@ -8,7 +8,7 @@ import shutil
 import tempfile
 import unittest
 
-import test_stored_data
+import stored_data
 from cluster import BIN, ROOT
 from releases import PROGRAMS, call, compile_in
 
@@ -35,7 +35,7 @@ class Suites(unittest.TestCase):
                    "-R", r"^(conformance\.|unit\.engine\.)|" + WHOLE_PROGRAMS + "$"))
 
 
-class WayBack(test_stored_data.Growth):
+class WayBack(stored_data.Growth):
     def get_archive(self):
         archive = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "data.tar.xz")
         self.make(archive, BUILD)

@@ -6,7 +6,6 @@ import os
 import unittest
 
 from cluster import Cluster, wait_until
-from command import run_unattended
 from own_network import inside, outside, run_inside
 
 MIB = 1 << 20
@@ -41,7 +40,7 @@ class Inside(unittest.TestCase):
 
     def add(self, cluster, new):
         """Returns what the command says."""
-        return run_unattended(cluster.proxies[0], "add", f"node-4=127.0.0.1:{new.port}")[1]
+        return cluster.quorate("add", f"node-4=127.0.0.1:{new.port}", status=None)
 
 
 if __name__ == "__main__":

@@ -3,7 +3,6 @@
 """What writes cost when the other zones are far away: round trips to them as relays count them,
 and syncs as the nodes' counters say."""
 import json
-import re
 import unittest
 
 import beat
@@ -51,9 +50,7 @@ class RoundTrips(unittest.TestCase):
         return client
 
     def read_counters(self, name):
-        pages = [node.get("/metrics")[2].decode() for node in self.cluster.nodes]
-        return [int(re.search(rf"^quorate_node_{name}_total (\d+)$", page, re.MULTILINE)[1])
-                for page in pages]
+        return [node.metric(f"quorate_node_{name}_total") for node in self.cluster.nodes]
 
     def count_trips(self, write, client, key):
         """Returns when all nodes have a record of it on disk."""

@@ -3,7 +3,6 @@
 """What the sandbox of the packaged services hides of /proc, the programs do without."""
 import os
 import pathlib
-import re
 import time
 import unittest
 
@@ -24,8 +23,7 @@ class Sandbox(unittest.TestCase):
 
 
 def start_of(process):
-    text = process.get("/metrics")[2].decode()
-    return int(re.search(r"(?m)^process_start_time_seconds (\d+)$", text)[1])
+    return process.metric("process_start_time_seconds")
 
 
 @inside

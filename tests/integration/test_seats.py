@@ -10,42 +10,13 @@ import time
 import unittest
 
 from cluster import PATIENCE, Cluster, wait_until
+from linked import NAMESPACES, SeatedCluster
 
-NAMESPACES = [{"id": 1, "name": "default", "kind": "cas", "timeout_ms": int(5000 * PATIENCE)}]
 # A record remembers its last 128 writes; the outcome of one that more have overtaken is unknown.
 # The machine may keep one proxy waiting for that long. So each thread waits for all others when it
 # has written every key this many times: as many as keeps the 8 threads of the other proxy below 128
 # in two rounds, since a write may start with a promise from the round before.
 WRITES_AHEAD = 7
-
-
-class SeatedCluster(Cluster):
-    """Its proxies are in the map and know which they are."""
-
-    def __init__(self, **options):
-        super().__init__(namespaces=NAMESPACES, **options)
-        places = []
-        for proxy in self.proxies:
-            with open(proxy.config, "a") as config:
-                config.write(f'name = "{proxy.name}";\n')
-            places.append({"name": proxy.name, "host": "127.0.0.1", "port": self.ports.take()})
-        self.places = places
-        self.write_map(proxies=places)
-
-    def start(self):
-        super().start()
-        wait_until(self.proxies_have_met, 30, "the proxies have met")
-        return self
-
-    def proxies_have_met(self):
-        """Whether every loop of each proxy has reached every other."""
-        for proxy in self.proxies:
-            loops = int(re.search(r"event=proxy.started .*loops=(\d+)", proxy.last_log())[1])
-            for other in self.proxies:
-                ups = re.findall(rf"event=peer.up proxy={other.name} ", proxy.log())
-                if len(ups) < (0 if other is proxy else loops):
-                    return False
-        return True
 
 
 def metric(proxy, name):

@@ -13,10 +13,9 @@ import threading
 import time
 import unittest
 
+from backups import Relay
+from batches import LINES, AtomicTest, add, get
 from cluster import ROOT, Threads, wait_until
-from test_atomic import AtomicTest, add, get
-from test_backup import Relay
-from test_batch import LINES
 
 
 class SnapshotTest(AtomicTest):
@@ -149,7 +148,7 @@ class Snapshots(SnapshotTest):
         for snapshot in taken:
             self.client.request("DELETE", f"/v1/snapshots/{snapshot}")
         for node in self.cluster.nodes:
-            self.assertIn("\nquorate_node_snapshots 0\n", node.get("/metrics")[2].decode())
+            self.assertEqual(node.metric("quorate_node_snapshots"), 0)
 
     def test_a_node_is_lost(self):
         self.client.put(self.prefix, b"1")

@@ -11,25 +11,10 @@ from typing import Any
 
 from cluster import Cluster, wait_until
 from command import run_unattended
-from test_seats import SeatedCluster
+from linked import SeatedCluster
+from troubles import await_trouble, look
 
 PATHS = ["kv/default/a?level=strong", "kv/default?order=key", "changes/default?since=now"]
-
-
-def look(cluster: Any) -> Any:
-    return json.loads(cluster.proxies[0].get("/v1/cluster")[2])
-
-
-def await_trouble(cluster: Any, pattern: str, serves: bool = True,
-                  seconds: int = 15) -> "re.Match[str]":
-    """Waits until the first proxy names the trouble, and checks that the command agrees."""
-    def find() -> Any:
-        seen = look(cluster)
-        return seen["serves"] == serves and re.search(pattern, "\n".join(seen["troubles"]))
-    found = wait_until(find, seconds, f"the status says {pattern}")
-    status, said = run_unattended(cluster.proxies[0], "status", timeout=None)
-    assert status == 1 and re.search(pattern, said), said
-    return found
 
 
 class StatusTest(unittest.TestCase):
@@ -136,8 +121,7 @@ class Proxies(StatusTest):
 
     def test_a_look_lists_only_one_of_many_alike_namespaces(self) -> None:
         def count_listings() -> int:
-            metrics = self.cluster.nodes[0].get("/metrics")[2].decode()
-            return int(re.findall(r"^quorate_node_scans_total (\d+)", metrics, re.M)[0])
+            return self.cluster.nodes[0].metric("quorate_node_scans_total")
 
         self.start(Cluster(nodes=1, namespaces=[{"id": i, "name": f"n{i}", "kind": "lww"}
                                                 for i in range(1, 33)]))
@@ -169,9 +153,7 @@ class Proxies(StatusTest):
 
 class Advice(StatusTest):
     def follow(self, command: str, *more: str) -> None:
-        status, said = run_unattended(self.cluster.proxies[0], *command.split(), *more,
-                                      timeout=None)
-        self.assertEqual(status, 0, said)
+        self.cluster.quorate(*command.split(), *more)
 
     def lose_zone_c(self, zones: str) -> None:
         cluster = Cluster(nodes=len(zones))

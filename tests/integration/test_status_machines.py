@@ -4,8 +4,8 @@
 import unittest
 
 from cluster import BIN, FAKETIME, Cluster, Threads
-from test_links import SecurableCluster
-from test_status import await_trouble
+from linked import SecurableCluster
+from troubles import await_trouble
 
 
 class Machines(unittest.TestCase):

@@ -14,7 +14,7 @@ import unittest
 import http2
 from client import target
 from cluster import PATIENCE, Cluster, Threads, wait_until
-from test_connections import LIVE, connect, metric, read_answer
+from raw_http import LIVE, connect, read_answer
 
 STOPS = int(os.environ.get("QUORATE_STOPS", "3"))
 
@@ -223,7 +223,7 @@ class HeldUp(unittest.TestCase):
                 s.connect(("127.0.0.1", proxy.http_port))
                 s.sendall(payload)
                 sockets.append(s)
-            wait_until(lambda: metric(proxy, "quo_http_requests_total") > 5, 10, "they are served")
+            wait_until(lambda: proxy.metric("quo_http_requests_total") > 5, 10, "they are served")
             self.assertEqual(proxy.terminate(), 0)
             self.assertIn("drained=true", proxy.log())
 

@@ -15,11 +15,11 @@ import unittest
 from typing import Any
 
 from cluster import FAKETIME, Cluster, wait_until
+from command import run_unattended
 from counting_relay import HEAD, CountingRelay, Trips
 from releases import build, load_for_versions
-from test_operators import quorate
-from test_status import await_trouble, look
-from test_stored_data import BEGINNING, cluster_in_the_past, find_archive, pack, unpack
+from stored_data import BEGINNING, cluster_in_the_past, find_archive, pack, unpack
+from troubles import await_trouble, look
 
 ACCEPTS = 19, 122  # These are the types of ACC and EARLY_ACC.
 DAY = 86400
@@ -171,12 +171,12 @@ class Forgotten(StoredTest):
         client, payer, is_convoy = self.client, "forgotten.a", self.version != "0.2.0"
 
         def release(*options: str) -> tuple[int, str]:
-            return quorate(self.cluster, "release", *options, f"bank/{payer}")
+            return run_unattended(self.cluster.proxies[0], "release", *options, f"bank/{payer}")
 
         self.assertEqual(client.add(payer, 1, "timeout=500ms").status, 504)
         self.assertEqual(client.get(payer, "level=eventual").body, b"100")
         self.assertEqual(client.get(payer).slug, "batch-outcome-lost")
-        self.assertIn("quorate release", quorate(self.cluster, "key", f"bank/{payer}")[1])
+        self.assertIn("quorate release", self.cluster.quorate("key", f"bank/{payer}", status=None))
         status, said = release()
         self.assertEqual(status, 1, said)
         self.assertIn("which adds -50" if is_convoy else "decided at bank/forgotten.z", said)

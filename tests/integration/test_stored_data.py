@@ -15,301 +15,22 @@ Backups in it are written by deploy/quorate of this checkout, which must then be
 import contextlib
 import json
 import pathlib
-import shutil
-import subprocess
 import sys
 import tarfile
 import tempfile
-import time
 import unittest
 
-import test_late_repeats
-import test_release
-from client import new_key, target
-from cluster import BIN, FAKETIME, IS_NIGHT, ROOT, TIMEOUT_MS, Cluster, wait_until
+from access import TOKENS, bearer, identity
+from cluster import BIN, IS_NIGHT, Cluster, wait_until
 from guarded import ADMIN, ADMIN_IDENTITY
+from hidden_writes import KEY, VALUE, hide_a_write
+from power_cuts import AFTER_A_POWER_CUT, LATER
 from releases import LAST, OLDEST_PEER, VERSIONS, build, load_for_versions, since
-from test_access import TOKENS, bearer, identity
-from test_deletes import metric
-from test_hidden_writes import KEY, VALUE, hide_a_write
-from test_status import await_trouble, look
+from stored_data import (Basics, Deletions, Growth, cluster_in_the_past, find_archive, holds, pack,
+                         read, succeeds, write)
+from troubles import await_trouble, look
 
-GOLDEN = pathlib.Path(__file__).resolve().parents[1] / "golden"
-NODES = 3
-BEGINNING = 1717243200  # 2024-06-01 12:00 UTC
-JSON = {"Content-Type": "application/json"}
-KEYED = {"Idempotency-Key": '"once"'}
 AS_ADMIN = "-H", f"Authorization: Bearer {ADMIN}"
-
-
-def values():
-    """(namespace, key, value) of what is read one by one."""
-    for namespace in ("default", "bank", "cache"):
-        yield namespace, "text", "gr\u00fcezi".encode()
-        yield namespace, "bytes \x00\xff/?", bytes(range(256))
-        yield namespace, "empty", b""
-        yield namespace, "long", b"0123456789abcdef" * 5000
-        yield namespace, "k" * 4000, b"a long key"
-        for number in range(20):
-            yield namespace, f"key-{number}", f"value {number}".encode()
-
-
-def succeeds(answer):
-    assert answer.status in (200, 201, 204), answer
-    return answer
-
-
-def run_command(cluster, *arguments):
-    subprocess.run([ROOT / "deploy" / "quorate", *arguments,
-                    f"--url=http://127.0.0.1:{cluster.proxies[0].http_port}"],
-                   stdout=subprocess.DEVNULL, check=True)
-
-
-def write(client):
-    """Writes some of everything that there is, each answered with success."""
-    for namespace, key, value in values():
-        succeeds(client.put(key, b"older", "level=all", namespace))
-        succeeds(client.put(key, value, "level=all", namespace))
-    for namespace in ("default", "bank", "cache"):
-        succeeds(client.put("deleted", b"x", "level=all", namespace))
-        succeeds(client.delete("deleted", "level=all", namespace))
-        succeeds(client.put("for good", b"x", "level=all&ttl=3000d", namespace))
-    succeeds(client.patch("json", {"a": 1, "b": {"c": [2.50]}}, "level=all"))
-    for namespace in ("default", "bank", "social"):
-        for by in (5, -2):
-            succeeds(client.add("counter", by, "level=all", namespace))
-        succeeds(client.add("counter", 1, "level=all", namespace, headers=KEYED))
-    for number in range(12):
-        succeeds(client.request("POST", "/v1/timelines/social/posts?level=all",
-                                f"post {number}"))
-    for verb, elements in (("add", ["a", "b", "\u00e9"]), ("remove", ["b"])):
-        succeeds(client.request("POST", f"/v1/sets/social/friends:{verb}?level=all",
-                                json.dumps({"elements": elements}), JSON))
-
-
-def read(client, more_targets=()):
-    """What the proxy says of all that, by path: [status, ETag, body]. JSON is a document."""
-    targets = ["/v1/timelines/social/posts?level=all", "/v1/sets/social/friends?level=all",
-               "/v1/kv/default?level=all&limit=1000&prefix=key-", *more_targets]
-    targets += [f"/v1/counters/{name}/counter?level=all" for name in ("default", "bank", "social")]
-    targets += [target(namespace, key, "level=all") for namespace, key, _ in values()]
-    targets += [target(namespace, key, "level=all") for key in ("deleted", "for good")
-                for namespace in ("default", "bank", "cache")]
-    targets.append(target("default", "json", "level=all"))
-    answers = {}
-    for path in targets:
-        answer = client.request("GET", path)
-        body = answer.json if answer.json is not None else answer.body.hex()
-        if answer.json is not None:
-            answer.json.pop("complete-before", None)  # grows with time
-        answers[path] = [answer.status, answer.headers["ETag"], answer.problem is None and body]
-    return answers
-
-
-def lists_in_order(client):
-    """While a node is too busy for that, a listing comes unsorted and has another ETag."""
-    return client.request("GET", "/v1/kv/default?level=all&order=key").status < 500
-
-
-def holds(found, stored):
-    """Whether all that was there is still there; documents may have got more members, listings an
-    ETag and another order."""
-    if stored is None:
-        return True
-    if isinstance(stored, list) and stored and isinstance(stored[0], dict) and "key" in stored[0]:
-        found, stored = (sorted(keys, key=lambda key: key["key"]) for keys in (found, stored))
-    if isinstance(stored, dict) and isinstance(found, dict):
-        return all(name in found and holds(found[name], value) for name, value in stored.items())
-    if isinstance(stored, list) and isinstance(found, list):
-        return len(found) == len(stored) and all(map(holds, found, stored))
-    return found == stored
-
-
-def cluster_in_the_past(programs, nodes=NODES):
-    # The same distance for all processes, whenever they start.
-    environment = {**FAKETIME, "FAKETIME": f"{BEGINNING - int(time.time())}"}
-    return Cluster(nodes=nodes, environment=environment, programs=programs)
-
-
-def pack(path, cluster, answers, more_files=()):
-    (cluster.folder / "answers.json").write_text(json.dumps(answers, indent=1))
-    with tarfile.open(path, "w:xz") as archive:
-        for name in ["map.json", "answers.json", *more_files,
-                     *(node.name for node in cluster.nodes)]:
-            archive.add(cluster.folder / name, name)
-
-
-def find_archive(name, version):
-    return GOLDEN / f"{name}-{version}.tar.xz"
-
-
-def unpack(archive, cluster):
-    """Gives a cluster that has not started the stored data, and the stored map but for the ports.
-    Returns the stored answers."""
-    for node in cluster.nodes:
-        shutil.rmtree(node.data)
-    with tarfile.open(archive) as files:
-        files.extractall(cluster.folder)
-    document = json.loads((cluster.folder / "map.json").read_text())
-    for node, stored in zip(cluster.nodes, document["nodes"]):
-        stored["port"] = node.port
-    for namespace in document["namespaces"]:
-        namespace["timeout_ms"] = TIMEOUT_MS
-    # The nodes may have stored the map, so one with other ports needs a higher epoch.
-    document["epoch"] += 1
-    (cluster.folder / "map.json").write_text(json.dumps(document))
-    return json.loads((cluster.folder / "answers.json").read_text())
-
-
-class Basics(unittest.TestCase):
-    """Every release has stored what write() makes."""
-
-    name, version = "data", LAST
-    more_targets: list[str] = []
-
-    @classmethod
-    def make(cls, path, programs=BIN):
-        with cluster_in_the_past(programs) as cluster:
-            client = cluster.client(contract=None)
-            write(client)
-            more_files = cls.write_more(cluster, client)
-            # What a node finds in its log at a start goes into tables.
-            assert cluster.nodes[2].terminate() == 0
-            cluster.nodes[2].start()
-            cluster.wait_for_links()
-            wait_until(lambda: lists_in_order(client), 30, "all nodes list in order")
-            answers = read(client, cls.more_targets)
-            cluster.nodes[0].kill()
-            # Only two of three have these.
-            for number in range(10):
-                assert client.put(f"late-{number}", b"late", "level=strong").status == 204
-            cls.write_late(client)
-            for node in cluster.nodes[1:]:
-                assert node.terminate() == 0
-            pack(path, cluster, answers, more_files)
-
-    @staticmethod
-    def write_more(cluster, client):
-        """Uses the features of a later release. Returns the names of further files to keep."""
-        return []
-
-    @classmethod
-    def write_late(cls, client):
-        """Uses the features of a later release while the first node is down."""
-
-    def get_archive(self):
-        return find_archive(self.name, self.version)
-
-    def setUp(self):
-        # The node that was killed waits before it votes, but no request from before is left.
-        self.cluster = Cluster(nodes=NODES, node_settings="vote_wait_ms = 1000;")
-        self.answers = unpack(self.get_archive(), self.cluster)
-
-    def test_everything_is_there(self):
-        for node in self.cluster.nodes:
-            run = subprocess.run([BIN / node.program, "--config", node.config, "--check"],
-                                 capture_output=True, text=True, check=False)
-            self.assertIn("map and data are valid", run.stdout, run.stderr)
-        with self.cluster as cluster:
-            client = cluster.client()
-            # All three are asked, and each may be away for a moment.
-            wait_until(lambda: lists_in_order(client), 60, "all nodes list in order")
-            wait_until(lambda: not any(metric(node, "unindexed_partitions")
-                                       for node in cluster.nodes), 60, "the keys are indexed")
-            found = wait_until(lambda: self.read_all(client), 60, "all nodes answer")
-            self.assertEqual(set(found), set(self.answers))
-            for path, stored in self.answers.items():
-                with self.subTest(path=path):
-                    self.assertTrue(holds(found[path], stored), f"{found[path]}, not {stored}")
-            for number in range(10):
-                self.assertEqual(client.get(f"late-{number}", "level=strong").body, b"late")
-            self.go_on(client)
-
-    def read_all(self, client):
-        found = read(client, self.more_targets)
-        return found if all(status < 500 for status, _, _ in found.values()) else None
-
-    def go_on(self, client):
-        """What is there can be changed, under the conditions that its ETag sets."""
-        for namespace in ("default", "bank"):
-            key = client.get("text", "level=strong", namespace)
-            changed = client.put("text", b"new", "level=all", namespace,
-                                 headers={"If-Match": key.headers["ETag"]})
-            self.assertEqual(changed.status, 204, changed)
-            counter = client.add("counter", 1, "level=all", namespace)
-            self.assertEqual(counter.json, {"value": 5}, counter)
-        for node in self.cluster.nodes:
-            self.assertEqual(node.terminate(), 0)
-            node.start()
-        wait_until(lambda: client.get("text", "level=all", "bank").body == b"new", 30,
-                   "all nodes are back")
-
-
-class Deletions(Basics):
-    """From 0.2.0 on, the archives also have removed namespaces, quotas, deleted collections,
-    atomic batches and chains of backups."""
-
-    more_targets = [f"/v1/{path}level=all" for path in (
-        "counters/bank/payer?", "counters/bank/payee?", "timelines/social/trimmed?",
-        "sets/social/gone?", "counters/social/gone?", "kv/cache?prefix=gone/&", "kv/shop/item?",
-        "kv/shop/removed?")]
-
-    @staticmethod
-    def write_more(cluster, client):
-        run_command(cluster, "namespace", "add", "shop", "--kind=mixed")
-        succeeds(client.put("removed", b"x", "level=all", "shop"))
-        run_command(cluster, "namespace", "remove", "--yes", "shop")
-        run_command(cluster, "namespace", "add", "shop", "--kind=cas", "--weight=2",
-                    "--bytes-max=1GB", "--ttl=3000d")
-        succeeds(client.put("item", b"x", "level=all", "shop"))
-        for number in range(5):
-            succeeds(client.request("POST", "/v1/timelines/social/trimmed?level=all",
-                                    f"post {number}", new_key()))
-            succeeds(client.put(f"gone/{number}", b"x", "level=all", "cache"))
-        succeeds(client.request("POST", "/v1/sets/social/gone:add", '{"elements": ["a"]}', JSON))
-        succeeds(client.add("gone", 3, "level=all", "social"))
-        run_command(cluster, "backup", cluster.folder / "base", "--chain")
-
-        for path in ("timelines/social/trimmed?keep=2&", "sets/social/gone?",
-                     "counters/social/gone?", "kv/cache?prefix=gone/&"):
-            succeeds(client.request("DELETE", f"/v1/{path}level=all"))
-        lines = [json.dumps({"op": "add", "ns": "bank", "key": key, "by": by})
-                 for key, by in (("payer", -5), ("payee", 5))]
-        succeeds(client.request("POST", "/v1/batch?atomic=1", "\n".join(lines),
-                                {"Content-Type": "application/x-ndjson", **new_key()}))
-        run_command(cluster, "backup", cluster.folder / "increment", "--since",
-                    cluster.folder / "base")
-        (cluster.folder / "map.json").write_bytes(client.request("GET", "/v1/cluster/map").body)
-        return ["base", "increment"]
-
-
-class Growth(Deletions):
-    """From 0.3.0 on, they also have a namespace that has grown, and additions that wait
-    for their replica."""
-
-    more_targets = [*Deletions.more_targets, "/v1/kv/grown/item?level=all"]
-    late_additions = 30
-
-    @staticmethod
-    def write_more(cluster, client):
-        run_command(cluster, "namespace", "add", "grown", "--kind=cas", "--n=1")
-        succeeds(client.put("item", b"x", "level=all", "grown"))
-        run_command(cluster, "namespace", "set", "grown", "--n=3", "--yes")
-        return Deletions.write_more(cluster, client)
-
-    @classmethod
-    def write_late(cls, client):
-        for _ in range(cls.late_additions):
-            succeeds(client.add("late", 1, "level=quorum", "social", new_key()))
-
-    def go_on(self, client):
-        def has_folded(node):
-            return b"\nquorate_node_partitions_deferring 0\n" in node.get("/metrics")[2]
-
-        wait_until(lambda: all(map(has_folded, self.cluster.nodes)), 60, "additions are folded")
-        self.assertEqual(client.counter("late", "level=all", "social").json,
-                         {"value": self.late_additions})
-        super().go_on(client)
 
 
 @contextlib.contextmanager
@@ -343,8 +64,8 @@ class State(Basics):
                 for name in ("watcher", "gone"):
                     text = f"identities = ({identity(name, 'watch = true;')});"
                     succeeds(client.request("POST", "/v1/cluster/tokens", text, bearer(ADMIN)))
-                run_command(cluster, *AS_ADMIN, "token", "revoke", "gone")
-                run_command(cluster, *AS_ADMIN, "backup", cluster.folder / "backup")
+                cluster.quorate(*AS_ADMIN, "token", "revoke", "gone")
+                cluster.quorate(*AS_ADMIN, "backup", cluster.folder / "backup")
             newest_map = cluster.proxies[0].get("/v1/cluster/map")[2]
             hide_a_write(cluster)
             (cluster.folder / "map.json").write_bytes(newest_map)
@@ -372,7 +93,7 @@ class BackupOfTokens(unittest.TestCase):
         with Cluster(nodes=1) as cluster, access_control(cluster) as client:
             with tarfile.open(find_archive(State.name, self.version)) as archive:
                 archive.extractall(cluster.folder / "old")
-            run_command(cluster, *AS_ADMIN, "restore", cluster.folder / "old/backup", "--tokens")
+            cluster.quorate(*AS_ADMIN, "restore", cluster.folder / "old/backup", "--tokens")
             assert_only_the_valid_token_works(client)
 
 
@@ -385,8 +106,8 @@ class Backup(unittest.TestCase):
             archive.extractall(folder)
         with Cluster(nodes=1) as cluster:
             for name in "shop", "grown":
-                run_command(cluster, "namespace", "add", name, "--kind=cas")
-            run_command(cluster, "restore", folder / "increment")
+                cluster.quorate("namespace", "add", name, "--kind=cas")
+            cluster.quorate("restore", folder / "increment")
             found = read(cluster.client(), Growth.more_targets)
         for path, (status, _, body) in json.loads((folder / "answers.json").read_text()).items():
             # Restored keys have new ETags, in listings too.
@@ -395,54 +116,6 @@ class Backup(unittest.TestCase):
             with self.subTest(path=path):
                 self.assertTrue(holds(found[path], [status, None, body]),
                                 f"{found[path]}, not {body}")
-
-
-class IntentsLeftBehind(test_release.Release):
-    version = LAST
-
-    def first_programs(self):
-        return build(self.version)
-
-
-class TransfersAnsweredBefore(test_late_repeats.LateRepeats):
-    version = LAST
-
-    def first_programs(self):
-        return build(self.version)
-
-
-class DeferredAdditionsLeftBehind(unittest.TestCase):
-    version = LAST
-
-    def test_they_are_folded_and_count_once(self):
-        cluster = self.enterContext(Cluster(
-            programs=build(self.version),
-            namespaces=[{"id": 1, "name": "likes", "kind": "crdt", "timeout_ms": 10000}]))
-
-        def add_all():
-            client = cluster.client(namespace="likes", contract=None)
-            answers = [client.add("post", 1, "level=quorum", headers={"Idempotency-Key": f'"{n}"'})
-                       for n in range(30)]
-            self.assertLess(max(answer.status for answer in answers), 300, answers)
-            self.assertEqual(client.request("GET", "/v1/counters/likes/post").json, {"value": 30})
-
-        def is_deferring(node):
-            return b"\nquorate_node_partitions_deferring 0" not in node.get("/metrics")[2]
-
-        cluster.nodes[2].kill()
-        add_all()
-        self.assertTrue(is_deferring(cluster.nodes[0]))
-        for process in cluster.nodes[:2] + cluster.proxies:
-            process.kill()
-        for process in cluster.processes():
-            process.programs = BIN
-        cluster.start()
-        wait_until(lambda: not any(map(is_deferring, cluster.nodes)), 30, "all are folded")
-        add_all()
-
-
-# In these, the old programs are killed at work, and today's start in their place.
-AFTER_A_POWER_CUT = IntentsLeftBehind, TransfersAnsweredBefore, DeferredAdditionsLeftBehind
 
 
 class FullStop(unittest.TestCase):
@@ -490,11 +163,11 @@ class FullStop(unittest.TestCase):
     def test_its_deletes_are_collected_although_it_kept_no_index_of_them(self):
         self.start_old_cluster(nodes=1)
         for process in self.cluster.processes():
-            process.environment.update(test_release.LATER)
+            process.environment.update(LATER)
         self.restart(self.cluster.processes())
         self.cluster.wait_for_links()
         node = self.cluster.nodes[0]
-        wait_until(lambda: metric(node, "collected_total") == 4, 60,
+        wait_until(lambda: node.metric("quorate_node_collected_total") == 4, 60,
                    "three deleted keys and a removed element are dropped")
 
 

@@ -4,71 +4,12 @@
 which it stands there, on the machines that the text before it names in bold. They have systemd of
 their own, and the packages are installed as the page says.
 """
-import os
-import pathlib
-import re
-import shutil
-import subprocess
-import tempfile
 import unittest
-from typing import Callable, Iterator
 
-from cluster import BIN, ROOT, wait_until
-from machines import Machines, why_impossible
-from own_network import inside, outside, run_inside
-from releases import call
-
-PAGE = ROOT / "deploy" / "docs" / "by-hand.md"
-# Ids that the page shows for those that its commands print.
-CLUSTER = "a123456789abcdef"
-REPLICAS = ("5f2a90c1d3e47b68", "81bd04e7f6a2c935", "c07e3db9514fa826", "d95a71c8e02b463f")
-FIFTH_REPLICA = "e3b6017fa4c8d952"  # on the first machine
-SERVICES = "quorate-node quorate-proxy"
-
-
-def commands_of(page: str) -> Iterator[tuple[str, list[int], str]]:
-    """(heading, numbers of machines, command) of every block for a shell."""
-    heading, where = "", ""
-    for text, title, block in re.findall(r"(?ms)(.*?)(?:^#+ ([^\n]+)$|^```sh\n(.*?)^```$)", page):
-        where = (re.findall(r"\*\*(each machine|node-\d)\*\*", text) or [where])[-1]
-        if title:
-            heading = title
-        else:
-            yield heading, [0, 1, 2] if where == "each machine" else [int(where[-1]) - 1], block
-
-
-def make_packages(sources: pathlib.Path, build: pathlib.Path, folder: pathlib.Path) -> None:
-    # Debian's python3 begins quicker than another that may come first.
-    call(sources / "deploy" / "package", "--build", build, folder,
-         PATH=f"/usr/bin:{os.environ['PATH']}", DPKG_DEB_COMPRESSOR_TYPE="none")
-
-
-def repack(packages: pathlib.Path, folder: pathlib.Path,
-           change: Callable[[pathlib.Path], None]) -> None:
-    """The same packages in another folder, with what `change` makes of their files."""
-    folder.mkdir()
-    for package in packages.glob("*.deb"):
-        tree = folder / "tree"
-        call("dpkg-deb", "--raw-extract", package, tree)
-        change(tree)
-        call("dpkg-deb", "--root-owner-group", "-Znone", "--build", tree, folder / package.name)
-        shutil.rmtree(tree)
-
-
-def as_first_release(tree: pathlib.Path) -> None:
-    """Settings belonged to the packages, so that dpkg looked after them."""
-    for settings in sorted((tree / "usr/share/quorate").glob("*.conf")):
-        (tree / "etc/quorate").mkdir(parents=True)
-        settings.rename(tree / "etc/quorate" / settings.name)
-        (tree / "DEBIAN/conffiles").write_text(f"/etc/quorate/{settings.name}\n")
-
-
-def as_next_release(tree: pathlib.Path) -> None:
-    """A higher version, with other settings than the release before."""
-    control = tree / "DEBIAN" / "control"
-    control.write_text(re.sub(r"(?m)^(Version: .*)$", r"\1.1", control.read_text()))
-    for settings in tree.rglob("quorate/*.conf"):
-        settings.write_text(settings.read_text() + "# The next release.\n")
+from cluster import wait_until
+from machines import why_impossible
+from own_network import outside, run_inside
+from sites import SERVICES, Site
 
 
 @outside
@@ -77,71 +18,6 @@ class ThreeMachines(unittest.TestCase):
         if why_impossible():
             self.skipTest(why_impossible())
         run_inside(self, __file__, "ip link set lo up\n")
-
-
-@inside
-class Site(unittest.TestCase):
-    """Machines on which an operator types what the manual says."""
-    count = 4
-
-    def setUp(self) -> None:
-        self.ids: dict[str, str] = {}
-        folder = pathlib.Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
-        release = folder / "release"
-        self.first_release, self.next_release = folder / "first", folder / "next"
-        self.make_releases(release)
-        place = folder / "machines"
-        place.mkdir()
-        self.machines = Machines(place, self.count)
-        self.addCleanup(lambda: subprocess.run(["umount", "-R", place], check=False))
-        self.addCleanup(self.machines.switch_off)
-        self.machines.boot()
-
-    def make_releases(self, release: pathlib.Path) -> None:
-        make_packages(ROOT, BIN, release)
-        repack(release, self.first_release, as_first_release)
-        repack(release, self.next_release, as_next_release)
-
-    def type(self, number: int, command: str, fails: bool = False) -> str:
-        """What the command prints."""
-        for shown, own in self.ids.items():
-            command = command.replace(shown, own)
-        status, output = self.machines[number].run(command)
-        if (status != 0) != fails:
-            journal = self.machines[number].run("journalctl --no-pager -n 40")[1]
-            self.fail(f"on {self.machines[number].name}: {command}\n{output}\n{journal}")
-        return output
-
-    def lay_packages(self, release: pathlib.Path) -> None:
-        for machine in self.machines:
-            for package in release.iterdir():
-                shutil.copy(package, machine.root / "root")
-
-    def read_page(self) -> str:
-        return PAGE.read_text(encoding="utf-8")
-
-    def follow_page(self) -> Iterator[tuple[str, str]]:
-        """(heading, what was printed last) after each command."""
-        for heading, numbers, command in commands_of(self.read_page()):
-            printed: dict[int, str] = {}
-
-            def type_there(number: int, text: str = command,
-                           into: dict[int, str] = printed) -> None:
-                into[number] = self.type(number, text).strip()
-            if heading.endswith("Upgrade"):
-                for number in numbers:
-                    type_there(number)
-            else:
-                self.machines.at_once(numbers, type_there)
-            if "openssl rand" in command:
-                self.ids[CLUSTER] = printed[0]
-            if "--init --data /var/lib/quorate-5" in command:
-                self.ids[FIFTH_REPLICA] = printed[0].split()[-1]
-            elif "--init" in command:
-                self.ids.update((REPLICAS[number], printed[number].split()[-1])
-                                for number in numbers)
-            yield heading, printed[numbers[-1]]
 
 
 class Page(Site):

@@ -7,10 +7,10 @@ import shutil
 import unittest
 
 import releases
+from access import TOKENS, identity, reload, sha256
 from cluster import in_threads, nightly, wait_until
 from etcds import Etcd
 from guarded import ADMIN, GuardedCluster, GuardedTest, add_settings, write_access
-from test_access import TOKENS, identity, reload, sha256
 
 PATH = "/v1/cluster/tokens"
 PATIENT = ("--wait", "300")

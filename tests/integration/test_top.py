@@ -9,11 +9,10 @@ import unittest
 from typing import Any
 
 import beat
+from access import IDENTITIES, TOKENS, AccessTest, bearer, identity
 from client import new_key
 from cluster import ROOT, ClusterTest, Threads, wait_until
 from command import run_command
-from test_access import IDENTITIES, TOKENS, AccessTest, bearer, identity
-from test_http import parse_metrics
 
 TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
@@ -30,7 +29,7 @@ class TwoProxies(ClusterTest):
 
     def test_metrics_count_requests_and_lines_by_namespace(self) -> None:
         def read() -> Any:
-            return parse_metrics(self.cluster.proxies[0].get("/metrics")[2].decode())
+            return self.cluster.proxies[0].metrics()
 
         def grown(metric: str, namespace: str, more: str = "") -> Any:
             labels = f'namespace="{namespace}"{more}'
@@ -119,7 +118,7 @@ class Overload(ClusterTest):
         value, uploads = bytes(1 << 20), 12
 
         def read() -> Any:
-            return parse_metrics(self.cluster.proxies[0].get("/metrics")[2].decode())
+            return self.cluster.proxies[0].metrics()
 
         def upload(number: int) -> None:
             self.assertLess(self.cluster.client().put(f"{number}", value).status, 300)

@@ -13,9 +13,9 @@ from cluster import BIN, ROOT, wait_until
 from destinations import ADDRESS, PASSWORD, S3_SERVER, USER, fetch_s3_server
 from machines import why_impossible
 from own_network import outside, run_inside
-from test_five_commands import under
-from test_manual import block
-from test_three_machines import Site, make_packages
+from packages import make_packages
+from pages import block, under
+from sites import Site
 
 COMPUTER, FOUNDERS, LATER, NEW = 9, (0, 1, 2), (3, 4, 5), (6, 7, 8)
 # It makes some transfers, and prints all that the cluster has.

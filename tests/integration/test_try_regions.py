@@ -3,22 +3,17 @@
 """quorate try --regions: the README's steps, the page, and the example servers in two regions."""
 import os
 import re
-import socket
-import subprocess
 import sys
 import unittest
 from typing import Any
 
-import beat
 import browser
 from client import Client
-from cluster import ROOT, die_with_parent, in_threads, wait_until
+from cluster import ROOT, in_threads, wait_until
+from pages import Shell
 from printed import examples_of
-from quickstart import Quickstart
-from test_tutorial import Shell
+from regions import EXAMPLES, TRIP_MS, RegionsTest, compare_levels
 
-TRIP_MS = 600  # longer than by default, so that a read on a busy machine still overtakes a write
-EXAMPLES = ROOT / "api/examples"
 UVICORN = [sys.executable, "-m", "uvicorn", "app:app", "--log-level", "warning", "--port"]
 EXPRESS, FEED = ["node", EXAMPLES / "web/app.mjs"], ["node", EXAMPLES / "feed/server.mjs"]
 
@@ -29,34 +24,6 @@ def ask(port: int, method: str, target: str, body: str | None = None, cookie: st
         return client.request(method, target, body=body, headers={"Cookie": cookie})
     finally:
         client.close()
-
-
-class RegionsTest(unittest.TestCase):
-    start: Quickstart
-    trip_ms = TRIP_MS
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.start = Quickstart(cls, QUORATE_TRIP_MS=str(cls.trip_ms))
-        cls.start.first["QUORATE_NODE_PORT"] = str(cls.start.ports.take(9))
-        status, said = cls.start.begin("--regions")
-        assert status == 0, said
-
-    def serve(self, command: list[Any], region: int, **environment: str) -> int:
-        def listens() -> bool:
-            with socket.socket() as probe:
-                return probe.connect_ex(("127.0.0.1", port)) == 0
-
-        port: int = self.start.ports.take()
-        server = self.enterContext(subprocess.Popen(
-            [*command, str(port)], preexec_fn=die_with_parent, stdout=subprocess.DEVNULL, env={
-                **os.environ, "QUORATE_URL": f"http://127.0.0.1:{self.start.port + region}",
-                "PYTHONPATH": f"{ROOT}/api/clients/python:{EXAMPLES}/web",
-                "NODE_PATH": "/usr/share/nodejs", **environment}))
-        self.addCleanup(server.kill)
-        beat.wait_for(server)
-        wait_until(listens, 60, "the server listens")
-        return port
 
 
 class FarApart(RegionsTest):
@@ -123,18 +90,6 @@ class FarApart(RegionsTest):
         self.addCleanup(tab.close)
         self.assertRegex(compare_levels(tab, self.start.port),
                          r"another region .*: [1-9]\d* of 20 eventual .* and 0 of 20 session")
-
-
-def compare_levels(tab: browser.Browser, port: int) -> str:
-    """Presses the page's button, and returns what it then says about stale reads."""
-    def is_idle() -> bool:
-        return tab.run("document.getElementById('compare')?.disabled") is False
-
-    tab.call("Page.navigate", url=f"http://127.0.0.1:{port}/")
-    wait_until(is_idle, 60, "the page is loaded")
-    tab.run("$('compare').click()")
-    wait_until(is_idle, 180, "it has compared")
-    return str(tab.run("$('staleness').textContent"))
 
 
 class Close(RegionsTest):

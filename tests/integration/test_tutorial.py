@@ -16,49 +16,13 @@ import tempfile
 import unittest
 
 from cluster import BIN, PATIENCE, ROOT, wait_until
+from pages import Shell
 from printed import Example, differences, examples_of
 from quickstart import Quickstart
 
 # Their examples build on each other, in this order.
 DOCUMENTS = tuple(f"api/docs/{name}.md" for name in (
     "tutorial", "levels", "keys", "collections", "listings", "batches", "errors"))
-END = "--end-of-command--"
-
-
-class Shell:
-    """One bash in which commands are typed one after the other."""
-
-    def __init__(self, quickstart):
-        # The ports that the documents name, and those that are free here.
-        self.ports = {"8080": quickstart.port, "8081": quickstart.port + 1,
-                      "8443": quickstart.tls_port}
-        home = quickstart.folder / "home"
-        home.mkdir()
-        # On a terminal curl shows no progress.
-        (home / ".curlrc").write_text("silent\nshow-error\nnoproxy = *\n")
-        self.process = subprocess.Popen(
-            ["bash"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            text=True, cwd=quickstart.folder, env={**quickstart.environment, "HOME": str(home)})
-
-    def close(self):
-        self.process.stdin.close()
-        self.process.wait(60 * PATIENCE)
-        self.process.stdout.close()
-
-    def run(self, command):
-        for said, free in self.ports.items():
-            command = command.replace(said, str(free))
-        self.process.stdin.write(f"{command}\necho; echo {END}\n")
-        self.process.stdin.flush()
-        output = ""
-        for line in self.process.stdout:
-            if line == END + "\n":
-                break
-            output += line
-        for said, free in self.ports.items():
-            output = output.replace(str(free), said)
-        # Our own echo began a new line; curl ends bodies without one.
-        return output.replace("\r", "").rstrip("\n")
 
 
 class Documents(unittest.TestCase):

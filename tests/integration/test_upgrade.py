@@ -15,12 +15,11 @@ import unittest
 import urllib.parse
 import uuid
 
-import test_stored_data
 from client import new_key, target
 from cluster import BIN, IS_NIGHT, PATIENCE, ROOT, Cluster, Threads, nightly, wait_until
-from command import run_command
+from power_cuts import AFTER_A_POWER_CUT
 from releases import LAST, OLDEST_PEER, VERSIONS, build, load_for_versions, since
-from test_stored_data import holds, read, write
+from stored_data import holds, read, write
 
 CUSTOMERS = 4
 SOON_GONE = b""
@@ -275,8 +274,7 @@ class Upgrade(unittest.TestCase):
     def add_a_node(self):
         self.cluster.programs = BIN
         node = self.cluster.start_waiting_node(4)
-        run_command(self.cluster.proxies[0], "add", "--yes", f"node-4=127.0.0.1:{node.port}",
-                    status=0)
+        self.cluster.quorate("add", "--yes", f"node-4=127.0.0.1:{node.port}")
 
     def go_back_and_forth(self):
         """The old program either refuses a store that the new one has used, or serves it. The new
@@ -380,7 +378,7 @@ class Package(unittest.TestCase):
 def load_tests(loader, *_):
     versions = since(OLDEST_PEER if IS_NIGHT else LAST)
     return load_for_versions(loader, {
-        **dict.fromkeys((Upgrade, *test_stored_data.AFTER_A_POWER_CUT), versions),
+        **dict.fromkeys((Upgrade, *AFTER_A_POWER_CUT), versions),
         LargeBatches: [LargeBatches.version], Package: VERSIONS})
 
 

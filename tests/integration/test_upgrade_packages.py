@@ -7,12 +7,13 @@ import pathlib
 import unittest
 
 import releases
-import test_three_machines
 from cluster import BIN, ROOT, wait_until
 from machines import why_impossible
 from own_network import outside, run_inside
+from packages import make_packages
+from pages import commands_of
 from releases import LAST, call
-from test_three_machines import PAGE, commands_of, make_packages
+from sites import PAGE, Site
 
 URL = "http://127.0.0.1:8080/v1/kv/default"
 # A line for each write: its key, and the status; 000 if no proxy answered.
@@ -32,7 +33,7 @@ class Outside(unittest.TestCase):
         run_inside(self, __file__, "ip link set lo up\n")
 
 
-class Upgrade(test_three_machines.Page):
+class Upgrade(Site):
     former = LAST
 
     def make_releases(self, release: pathlib.Path) -> None:

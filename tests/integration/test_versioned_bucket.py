@@ -17,7 +17,7 @@ import destinations
 from cluster import ROOT, Cluster, die_with_parent, wait_until
 from command import run_command
 from own_network import inside, outside, run_inside
-from test_manual import block
+from pages import block
 
 KEYS = {"admin": ["Admin"],
         "offsite": [f"{action}:backups" for action in ("Read", "Write", "List")]}

@@ -3,7 +3,6 @@
 """GET with ?wait=: answered as soon as the answer is another one."""
 import http.client
 import json
-import re
 import signal
 import struct
 import threading
@@ -52,8 +51,7 @@ class Waiting(ClusterTest):
         return end
 
     def waits(self, proxy):
-        page = self.cluster.proxies[proxy].get("/metrics")[2].decode()
-        return int(re.search(r"^quo_waits_total (\d+)", page, re.M).group(1))
+        return self.cluster.proxies[proxy].metric("quo_waits_total")
 
     def test_each_change_is_told_at_every_level(self):
         for level in ("eventual", "session", "bounded&max-stale=1s", "quorum", "strong", "all"):

@@ -8,7 +8,6 @@ import unittest
 
 from client import new_key
 from cluster import Cluster, Threads, delaying_relay, die_with_parent, wait_until
-from command import run_unattended
 
 WRITERS, PARTITIONS = 4, 64
 MORE = 20  # orders of each writer while a zone is away
@@ -175,17 +174,12 @@ class Sessions(ZonesTest):
 
 
 class Names(ZonesTest):
-    def quorate(self, *arguments):
-        return run_unattended(self.cluster.proxies[0], *arguments)
-
     def succeed(self, words, *arguments):
-        status, output = self.quorate(*arguments, "--yes")
-        self.assertEqual(status, 0, output)
+        output = self.cluster.quorate(*arguments, "--yes")
         self.assertIn(words, output)
 
     def refuse(self, words, *arguments):
-        status, output = self.quorate(*arguments, "--yes")
-        self.assertEqual(status, 1, output)
+        output = self.cluster.quorate(*arguments, "--yes", status=1)
         self.assertIn(words, output)
 
     def test_a_cluster_is_told_its_zones(self):
@@ -206,7 +200,7 @@ class Names(ZonesTest):
                          r'zones=\("[abc]" "[abc]" "[abc]"\)$')
         self.assertEqual(cluster["zone_loss"]["partitions_without_quorum"], 0)
         self.succeed("this was done before", "zones", *zones)
-        self.assertRegex(self.quorate("status")[1], "(?m)^node-4 .* zone a ")
+        self.assertRegex(self.cluster.quorate("status", status=None), "(?m)^node-4 .* zone a ")
         new = self.cluster.start_waiting_node(6)
         self.refuse("Say in which one node-6 is: quorate add node-6=HOST:PORT,zone=a", "add",
                     f"node-6=127.0.0.1:{new.port}")

@@ -17,6 +17,7 @@ import citations
 import deflists
 import events
 import formatting
+import harness
 import headers
 import javascript_style
 import layers
@@ -55,6 +56,7 @@ CHECKS = {
     "plain": plain.check,
     "python": python_style.check,
     "javascript": javascript_style.check,
+    "harness": harness.check,
     "unlinted": unlinted.check,
     "tidy": tidy.check,
 }

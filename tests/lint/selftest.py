@@ -15,6 +15,7 @@ import citations
 import deflists
 import events
 import formatting
+import harness
 import headers
 import javascript_style
 import layers
@@ -567,6 +568,13 @@ class NewFilesTest(Planted):
                     self.assertRaises(CannotRun) as caught:
                 module.check(Tree(self.root))
             self.assertNotIsInstance(caught.exception, DoesNotApply)
+
+    def test_harness(self):
+        self.plant("old.py", "from test_a import b\n")
+        self.plant_new("new.py", "import testing\nfrom test_a import b\nimport os, test_c\n"
+                                 "def f():\n    import test_d\nfrom a import test_e\n")
+        self.assertEqual([finding.split(" is ")[0] for finding in self.findings(harness)],
+                         ["new.py:2: test_a", "new.py:3: test_c", "new.py:5: test_d"])
 
     def test_unlinted(self):
         for path in "api/a.c", "a.py", "a.mjs", "a.md", "deploy/go", "a.go", "api/go":
