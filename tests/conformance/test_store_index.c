@@ -292,6 +292,94 @@ TEST(a_listing_gets_past_many_deletion_marks_in_the_index)
     expect_listing(query, true);
 }
 
+/* Leaves 5 MB of deletion marks in the index, behind three of the keys. */
+static void write_index_marks(void)
+{
+    rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+    uint8_t name[40];
+    unsigned seed = 1;
+
+    open_bare();
+    quo_put_u32(name, ns_of(0));
+    for (uint32_t i = 0; i < 120000; i++) {
+        quo_put_u32(name + 4, 20 + i % 3);
+        for (size_t at = 8; at < sizeof name; at++)
+            name[at] = (uint8_t)rand_r(&seed);
+        quo_database_delete(&bare, batch, QUO_FAMILY_ORDER, quo_slice(name, sizeof name));
+    }
+    write_and_close_bare(batch);
+}
+
+static bool wants_all(const struct quo_range_filter *filter, struct quo_slice value)
+{
+    (void)filter, (void)value;
+    return true;
+}
+
+/* Lists the first namespace, and returns how many pages have ended with a stand-in. The name of
+ * the first one goes to `invented`. */
+static uint32_t list_all_pages(uint8_t invented[QUO_KEY_MAX], size_t *invented_len)
+{
+    const struct quo_range_filter filter = {.is_wanted = wants_all, .stand_in = quo_slice_of("-")};
+    uint8_t heads[PARTITIONS][QUO_STORAGE_KEY_PREFIX], lo[QUO_KEY_MAX + 1];
+    struct quo_range range = {.more = true};
+    struct quo_range_entry entry;
+    uint32_t listed = 0, stand_ins = 0;
+
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        quo_put_u16(heads[i], (uint16_t)i);
+        quo_put_u32(heads[i] + 2, ns_of(0));
+    }
+    for (size_t lo_len = 0; range.more;) {
+        engine->ops->range_release(engine, &range);
+        range = (struct quo_range){.lo = quo_slice(lo, lo_len),
+                                   .heads = heads[0],
+                                   .head_count = PARTITIONS,
+                                   .head_len = QUO_STORAGE_KEY_PREFIX,
+                                   .may_use_index = true,
+                                   .filter = &filter,
+                                   .count_max = 30,
+                                   .bytes_max = ALL_BYTES,
+                                   .value_max = QUO_RECORD_OVERHEAD_MAX};
+        bytes_read = 0;
+        assert_true(try_read_range(&range));
+        assert_in_range(bytes_read, 0, 3 * MIB);
+        for (size_t at = 0; quo_range_next(&range, &at, &entry); lo[lo_len++] = 0) {
+            lo_len = entry.key.len - QUO_STORAGE_KEY_PREFIX;
+            memcpy(lo, entry.key.data + QUO_STORAGE_KEY_PREFIX, lo_len);
+            if (!quo_slice_equal(entry.value, filter.stand_in))
+                assert_int_equal(expect_entry_of_model(&entry, range.value_max), listed++);
+            else if (stand_ins++ == 0)
+                *invented_len = quo_slice_copy(invented, quo_slice(lo, lo_len)).len;
+        }
+    }
+    engine->ops->range_release(engine, &range);
+    assert_int_equal(listed, KEYS_PER_NS);
+    return stand_ins;
+}
+
+TEST(a_listing_passes_the_marks_of_the_index_in_stretches_and_misses_no_key)
+{
+    uint8_t first[QUO_STORAGE_KEY_MAX] = {0}, second[QUO_KEY_MAX];
+    uint8_t *name = first + QUO_STORAGE_KEY_PREFIX;
+    size_t first_len = 0, second_len = 0;
+
+    migrate_store();
+    write_index_marks();
+    open_store(0);
+    assert_in_range(list_all_pages(name, &first_len), 1, 5);
+    /* No stand-in takes the name of a key that the index has. */
+    struct quo_batch *batch = engine->ops->batch_new(engine);
+    quo_put_u16(first, PARTITIONS);
+    quo_put_u32(first + 2, ns_of(0));
+    engine->ops->batch_put(engine, batch, QUO_FAMILY_DATA,
+                           quo_slice(first, QUO_STORAGE_KEY_PREFIX + first_len),
+                           record_of(1, model[1]));
+    commit_and_free(batch);
+    (void)list_all_pages(second, &second_len);
+    assert_false(quo_slice_equal(quo_slice(name, first_len), quo_slice(second, second_len)));
+}
+
 TEST(a_damaged_large_record_is_a_hole_of_one_key_even_if_nobody_reads_it_again)
 {
     struct quo_replaced replaced;

@@ -13,7 +13,6 @@
  * together, and the second is the least that one run gets. */
 #define SKIPPED_MAX 131072u
 #define SKIPPED_LEAST 128u
-#define HALVINGS_MAX 256u
 
 /* Where the first pass has left a run. */
 struct stop {
@@ -160,17 +159,12 @@ static bool look_up_exact_key(void *context, struct quo_slice key, struct quo_sl
 /* Reads that meet too many deletion marks. RocksDB does not say where it gave up, so a binary
  * search finds the place. */
 
-struct tail {
-    size_t len;
-    uint8_t bytes[QUO_STORAGE_KEY_MAX + 2];
-};
-
-static void copy_key_suffix(struct tail *tail, struct quo_slice bytes)
+static void copy_key_suffix(struct quo_key_tail *tail, struct quo_slice bytes)
 {
     tail->len = quo_slice_copy(tail->bytes, bytes).len;
 }
 
-static uint64_t read_padded_u64(const struct tail *tail, size_t at)
+static uint64_t read_padded_u64(const struct quo_key_tail *tail, size_t at)
 {
     uint8_t bytes[8] = {0};
 
@@ -178,9 +172,8 @@ static uint64_t read_padded_u64(const struct tail *tail, size_t at)
     return quo_get_u64(bytes);
 }
 
-/* Invents a key halfway between, with an ending that no real key has. Returns false if none
- * fits. */
-static bool make_midpoint_key(const struct tail *lo, const struct tail *hi, struct tail *ret)
+bool quo_make_midpoint_key(const struct quo_key_tail *lo, const struct quo_key_tail *hi,
+                           struct quo_key_tail *ret)
 {
     size_t same = 0;
 
@@ -215,7 +208,7 @@ static void end_range_among_tombstones(struct walk *walk)
     struct quo_rocksdb_merge *reading = walk->reading;
     struct quo_slice end = quo_merge_get_cutoff_key(&reading->merge);
     const size_t head_len = walk->head.len;
-    struct tail from, lo, hi, middle;
+    struct quo_key_tail from, lo, hi, middle;
     bool has_come = false, is_far = false;
 
     copy_key_suffix(&from, quo_slice(reading->at, reading->at_len));
@@ -223,7 +216,8 @@ static void end_range_among_tombstones(struct walk *walk)
     if (end.len == 0)
         end = reading->merge.range->hi;
     copy_key_suffix(&hi, end.len > 0 ? end : quo_slice_of("\xff\xff\xff\xff\xff\xff\xff\xff"));
-    for (uint32_t i = 0; i < HALVINGS_MAX && !is_far && make_midpoint_key(&lo, &hi, &middle); i++) {
+    for (uint32_t i = 0;
+         i < QUO_HALVINGS_MAX && !is_far && quo_make_midpoint_key(&lo, &hi, &middle); i++) {
         update_iterator_step_count(walk);
         const uint64_t before = walk->marks;
         set_upper_bound(walk, quo_slice(middle.bytes, middle.len), true);

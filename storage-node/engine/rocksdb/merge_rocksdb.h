@@ -28,4 +28,18 @@ struct quo_rocksdb_merge {
 /* Returns NULL, or RocksDB's message if it failed at `at`. Free the message with rocksdb_free. */
 char *quo_merge_rocksdb_runs(struct quo_rocksdb_merge *reading);
 
+/* A key without its head. */
+struct quo_key_tail {
+    size_t len;
+    uint8_t bytes[QUO_STORAGE_KEY_MAX + 2];
+};
+
+/* A binary search among keys gives up after so many steps. */
+#define QUO_HALVINGS_MAX 256u
+
+/* Invents a key halfway between, with an ending that no real key has. Returns false if none
+ * fits. */
+bool quo_make_midpoint_key(const struct quo_key_tail *lo, const struct quo_key_tail *hi,
+                           struct quo_key_tail *ret);
+
 #endif

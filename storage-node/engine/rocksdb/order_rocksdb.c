@@ -12,6 +12,11 @@
 /* A seek or a lookup costs about as much as passing this many entries or deletion marks. */
 #define STEPS_PER_SEEK 16u
 #define ASK_EVERY 256u /* entries between two checks of the budget */
+/* Among deletion marks, a listing reads at most this much of the tables, and then ends its page. */
+#define STRETCH_BYTES (2u << 20)
+/* The write buffers hold marks too. So many in a row take about half a second. */
+#define STRETCH_MARKS_MAX (1u << 20)
+#define NS_SIZE 4u
 
 /* Entries */
 
@@ -86,6 +91,7 @@ struct listing {
     int64_t waste_left;
     size_t next_len; /* If this is not 0, the index has to be read on from `next`. */
     uint8_t next[QUO_STORAGE_KEY_MAX + 1];
+    uint8_t lo[QUO_STORAGE_KEY_MAX + 1]; /* The scan under way began at this key. */
 };
 
 static bool look_up_record(void *context, struct quo_slice key, struct quo_slice *ret)
@@ -150,11 +156,105 @@ static struct quo_slice make_upper_bound(const struct quo_range *range, uint8_t 
     return quo_slice(out, sizeof ns + quo_slice_copy(out + sizeof ns, range->hi).len);
 }
 
+/* Scans from `next` on. Returns QUO_WOULD_BLOCK if it has met too many deletion marks. */
+static enum quo_status scan_from_next(struct listing *l, struct quo_rocksdb_scan *scan)
+{
+    char *message = NULL;
+
+    /* The callback stops the scan and sets `next_len` to jump over keys that are known to be gone.
+     */
+    while (l->next_len > 0 && message == NULL) {
+        scan->lo = quo_slice_copy(l->lo, strip_partition(quo_slice(l->next, l->next_len)));
+        l->next_len = 0;
+        message = quo_scan_rocksdb(scan);
+    }
+    return message == NULL
+               ? QUO_OK
+               : quo_rocks_handle_read_error(l->view->store, QUO_FAMILY_ORDER, scan->at, message);
+}
+
+/* This reads only the tables' indexes. */
+static uint64_t estimate_table_bytes(const struct quo_rocksdb_scan *scan, struct quo_slice end)
+{
+    const char *lo = (const char *)scan->at.data, *hi = (const char *)end.data;
+    char *message = NULL;
+    uint64_t bytes = 0;
+
+    rocksdb_approximate_sizes_cf(scan->db, scan->family, 1, &lo, &scan->at.len, &hi, &end.len,
+                                 &bytes, &message);
+    rocksdb_free(message);
+    return bytes;
+}
+
+/* Invents a key that lies between half of STRETCH_BYTES and all of it beyond the scan's position.
+ * Returns false if there is none. */
+static bool find_end_of_stretch(const struct quo_rocksdb_scan *scan, struct quo_key_tail *ret)
+{
+    struct quo_key_tail lo, hi;
+
+    lo.len = quo_slice_copy(lo.bytes, scan->at).len;
+    hi.len = quo_slice_copy(hi.bytes, scan->hi).len;
+    if (hi.len == NS_SIZE) { /* The invented key has to stay in the namespace. */
+        memcpy(hi.bytes, lo.bytes, NS_SIZE);
+        memset(hi.bytes + NS_SIZE, UINT8_MAX, sizeof(uint64_t));
+        hi.len += sizeof(uint64_t);
+    }
+    for (uint32_t i = 0; i < QUO_HALVINGS_MAX && quo_make_midpoint_key(&lo, &hi, ret); i++) {
+        const uint64_t bytes = estimate_table_bytes(scan, quo_slice(ret->bytes, ret->len));
+        if (bytes > STRETCH_BYTES)
+            hi = *ret;
+        else if (bytes < STRETCH_BYTES / 2)
+            lo = *ret;
+        else
+            return true;
+    }
+    return false;
+}
+
+/* A user could choose an invented name, and the stand-in would then hide that key. */
+static bool is_absent_from_index(const struct listing *l, const struct quo_key_tail *name)
+{
+    struct quo_pinned entry = {0};
+    const enum quo_status status =
+        quo_rocks_get_value(l->view->store, l->view->options, QUO_FAMILY_ORDER,
+                            quo_slice(name->bytes, name->len), &entry);
+
+    quo_rocks_release_pinned(&l->view->store->store, &entry);
+    return status == QUO_NOT_FOUND;
+}
+
+/* After a collection, the partitions have as many marks as the index, where they are cheaper to
+ * pass. So the scan goes on for a stretch, at the end of which the page gets the filter's stand-in.
+ * Returns false if that does not work. */
+static bool scan_stretch_of_marks(struct listing *l, struct quo_rocksdb_scan *scan)
+{
+    struct quo_merge *merge = &l->reading->merge;
+    const struct quo_range *range = merge->range;
+    const bool is_cut = estimate_table_bytes(scan, scan->hi) > STRETCH_BYTES;
+    struct quo_key_tail end;
+
+    if (range->filter == NULL || range->filter->stand_in.len == 0 ||
+        (is_cut && !(find_end_of_stretch(scan, &end) && is_absent_from_index(l, &end))))
+        return false;
+    if (is_cut)
+        scan->hi = quo_slice(end.bytes, end.len);
+    scan->marks_max = STRETCH_MARKS_MAX;
+    l->next_len = PARTITION_SIZE + quo_slice_copy(l->next + PARTITION_SIZE, scan->at).len;
+    if (scan_from_next(l, scan) != QUO_OK)
+        return false;
+    if (is_cut && range->load.status == QUO_OK) {
+        memcpy(l->next, range->heads, PARTITION_SIZE);
+        memcpy(l->next + PARTITION_SIZE, end.bytes, end.len);
+        quo_merge_end_run_with_placeholder(merge, quo_slice(l->next, PARTITION_SIZE + end.len));
+    }
+    return true;
+}
+
 /* Returns false if the index could not be read. */
 static bool scan_index(struct listing *l)
 {
     struct rocks_store *s = l->view->store;
-    uint8_t lo[QUO_STORAGE_KEY_MAX + 1], hi[QUO_STORAGE_KEY_MAX + 1];
+    uint8_t hi[QUO_STORAGE_KEY_MAX + 1];
     struct quo_rocksdb_scan scan = {.db = s->database.db,
                                     .family = s->database.families[QUO_FAMILY_ORDER],
                                     .snapshot = l->view->snapshot,
@@ -164,26 +264,18 @@ static bool scan_index(struct listing *l)
                                     .visit = offer_record_of_entry,
                                     .context = l};
     rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
-    char *message = NULL;
 
     rocksdb_set_perf_level(rocksdb_enable_count);
     rocksdb_perfcontext_reset(counters);
     l->next_len = quo_merge_begin_run(&l->reading->merge, 0, l->next);
-    /* The callback stops the scan and sets `next_len` to jump over keys that are known to be gone.
-     */
-    while (l->next_len > 0 && message == NULL) {
-        scan.lo = quo_slice_copy(lo, strip_partition(quo_slice(l->next, l->next_len)));
-        l->next_len = 0;
-        message = quo_scan_rocksdb(&scan);
-    }
+    const enum quo_status status = scan_from_next(l, &scan);
+    const bool is_read =
+        status == QUO_OK || (status == QUO_WOULD_BLOCK && scan_stretch_of_marks(l, &scan));
     quo_reclaim_count_skipped_index_deletes(
         &s->reclaim, rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count));
     rocksdb_perfcontext_destroy(counters);
     disable_perf_counters();
-    if (message == NULL)
-        return true;
-    (void)quo_rocks_handle_read_error(s, QUO_FAMILY_ORDER, scan.at, message);
-    return false;
+    return is_read;
 }
 
 bool quo_order_read_range(const struct quo_rocks_view *view, struct quo_rocksdb_merge *reading)
