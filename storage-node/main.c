@@ -28,6 +28,7 @@
 #include "storage-node/gc/grace.h"
 #include "storage-node/settings.h"
 #include "storage-node/store_setting.h"
+#include "storage-node/table_turns.h"
 
 #define RECENT_KEY_BYTES (4u << 20)
 #define WHY_MAX 2048u
@@ -563,6 +564,7 @@ static void end_turn(struct quo_turn_hook *hook)
 {
     (void)hook;
     quo_server_end_turn(node.server);
+    quo_table_turns_set_needed(quo_server_is_disk_contended(node.server));
     tell_changes();
     tell_of_slow_disk(quo_mono_us(quo_loop_env(node.loop)));
     if (is_draining() && quo_server_idle(node.server) && !quo_acceptor_busy(node.acceptor)) {

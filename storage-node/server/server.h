@@ -127,6 +127,9 @@ void quo_server_drain(struct quo_server *server);
 /* Whether nothing is gathered, under way or being read. */
 bool quo_server_idle(const struct quo_server *server);
 
+/* Returns whether a flood of bulk shares the disk with small writes of another namespace now. */
+bool quo_server_is_disk_contended(const struct quo_server *server);
+
 /* Whether writes are taken: false after draining, a storage failure or while the disk is full. */
 bool quo_server_writable(const struct quo_server *server);
 

@@ -59,7 +59,9 @@ class Neighbours(unittest.TestCase):
         self.assertEqual(set(moved), {200})
         self.assertEqual(bank.get("payee").body, b"%d" % len(moved))
         for disk in self.disks:
-            self.assertIn(struct.unpack_from("q", disk.read_bytes())[0], range(MIB // 2, 8 * MIB))
+            longest_wait, turns_of_tables = struct.unpack_from("qq", disk.read_bytes())
+            self.assertIn(longest_wait, range(MIB // 2, 8 * MIB))
+            self.assertGreater(turns_of_tables, 0)
 
     def test_uploads_that_begin_together_stay_unread(self):
         """All have arrived, as far as the kernel takes them, before the proxy sees the first."""

@@ -7,8 +7,8 @@
  *   TEST_DISK_MB_PER_S  its speed
  *   TEST_DISK_SYNC_US   what a sync takes besides its bytes
  *
- * The file begins with a number of 64 bits for tests: the most bytes that a sync of RocksDB's log
- * has waited for, including its own.
+ * The file begins with two numbers of 64 bits for tests: the most bytes that a sync of RocksDB's
+ * log has waited for, including its own; and how often sync_file_range has waited for its own.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -35,7 +35,7 @@ struct file {
 };
 
 static struct {
-    _Atomic int64_t longest_log_wait;
+    _Atomic int64_t longest_log_wait, awaited_ranges;
     _Atomic int64_t busy_until_ns;
     struct file files[FILES_MAX];
 } * disk;
@@ -156,8 +156,10 @@ int sync_file_range(int fd, off64_t at, off64_t len, unsigned flags)
     const int64_t wanted = len == 0 ? file->dirty : at == 0 ? len - file->given : len;
     if ((flags & SYNC_FILE_RANGE_WRITE) && wanted > 0)
         give_to_disk(file, wanted < file->dirty ? wanted : file->dirty);
-    if (flags & SYNC_FILE_RANGE_WAIT_AFTER)
+    if (flags & SYNC_FILE_RANGE_WAIT_AFTER) {
+        disk->awaited_ranges++;
         sleep_until(file->done_ns);
+    }
     return 0;
 }
 

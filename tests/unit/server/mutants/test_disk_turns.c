@@ -28,6 +28,7 @@ struct outcome {
     uint64_t slowest_us; /* The longest time of another write, once the flood was under way. */
     uint64_t warnings;   /* How often the node sent CONGESTED. */
     uint64_t held;       /* The other writes that waited in the queue. */
+    bool is_contended;   /* The node said so of its disk when the flood ended. */
 };
 
 static struct harness h;
@@ -108,6 +109,7 @@ static struct outcome play_scene(struct scene scene)
     quo_mutant_planted = QUO_MUTANT_NONE;
     assert_int_equal(STAT(&h, queue_refused), 0);
     outcome.warnings = h.other_count;
+    outcome.is_contended = quo_server_is_disk_contended(h.server);
     quo_server_drain(h.server);
     harness_stop(&h);
     return outcome;
@@ -183,6 +185,15 @@ TEST(a_flood_does_not_rest_for_small_writes_of_its_own)
     own.ns = NS_CRDT;
     assert_in_range(kept_percent(own), 99, 101);
     assert_in_range(kept_percent(with_mutant(own, QUO_MUTANT_REST_FOR_NOBODY)), 0, 80);
+}
+
+TEST(tables_take_turns_only_while_another_namespace_writes)
+{
+    struct scene own = bank;
+
+    own.ns = NS_CRDT;
+    assert_true(play_scene(bank).is_contended);
+    assert_false(play_scene(own).is_contended);
 }
 
 TEST(a_rare_write_costs_a_flood_little)
