@@ -71,6 +71,36 @@ TEST(a_forwarded_batch_runs_on_the_first_loop_and_gets_its_whole_answer)
     assert_int_equal(WORLD_COUNTED(&w, proposer, convoys) + WORLD_COUNTED(&w, 1, late_replies), 0);
 }
 
+static void count_written_batch(void *count, const struct quo_atomic_answer *answer)
+{
+    *(int *)count += answer->ending == QUO_ATOMIC_WRITTEN;
+}
+
+TEST(batches_that_are_forwarded_in_one_turn_share_a_convoy)
+{
+    struct quo_transport *seats = &w.services[0].seats;
+    struct world_frame frames[2];
+    int written = 0;
+
+    for (size_t i = 0; i < QUO_COUNT(frames); i++) {
+        make_contended_batch();
+        assert_int_equal(quo_service_write_atomic(w.services[proposer].service, &request,
+                                                  count_written_batch, &written, &job),
+                         QUO_OK);
+        frames[i] = world_take(&w, world_find(&w, QUO_MESSAGE_FORWARD_BATCH));
+    }
+    for (size_t i = 0; i < QUO_COUNT(frames); i++) {
+        const struct quo_frame frame = {frames[i].type, frames[i].id,
+                                        quo_slice(frames[i].body, frames[i].len)};
+        seats->events->on_frame(seats->receiver, frames[i].from_peer, &frame);
+        free(frames[i].body);
+    }
+    world_run(&w);
+    assert_int_equal(written, 2);
+    assert_int_equal(WORLD_COUNTED(&w, 0, convoys), 1);
+    assert_int_equal(add_to_key("a", 0), 2);
+}
+
 static bool knows_with_older_proxies(struct quo_transport *transport, uint64_t peer,
                                      uint32_t version)
 {
