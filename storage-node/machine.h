@@ -1,4 +1,4 @@
-/* Chooses a node's share of the machine's memory and cores for settings that say "auto".
+/* Chooses a node's share of the machine's memory, disk and cores for settings that say "auto".
  *
  * Threads: start-up only.
  */
@@ -10,11 +10,13 @@
 
 /* The settings of these names, with a number in place of each "auto". */
 struct quo_node_sizes {
-    uint64_t memory_bytes, record_cache_bytes, cache_bytes;
+    uint64_t memory_bytes, record_cache_bytes, cache_bytes, write_buffer_bytes, disk_reserve_bytes;
+    uint64_t extra_buffer_bytes; /* what "auto" has added to the smallest write buffer */
     uint32_t reader_threads, compaction_threads;
 };
 
-struct quo_node_sizes quo_machine_size_caches_and_threads(struct quo_machine machine,
-                                                          const struct quo_node_settings *settings);
+/* `disk_free` is the number of free bytes on the disk of the data directory. */
+struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine, uint64_t disk_free,
+                                               const struct quo_node_settings *settings);
 
 #endif

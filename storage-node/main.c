@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "api/map/io/program_map.h"
@@ -518,11 +519,13 @@ static void tell_changes(void)
         quo_log(QUO_LOG_INFO, "node.started",
                 "name=%s replica=%016" PRIx64 " host=%s port=%u epoch=%u engine=%s release=%s "
                 "build=%s memory_bytes=%" PRIu64 " record_cache_bytes=%" PRIu64
-                " cache_bytes=%" PRIu64,
+                " cache_bytes=%" PRIu64 " write_buffer_bytes=%" PRIu64
+                " disk_reserve_bytes=%" PRIu64,
                 node.info.name, node.identity.replica,
                 quo_log_quote(quo_slice_of(node.info.host), host, sizeof host), (unsigned)node.port,
                 (unsigned)node.map->epoch, settings->engine, QUO_RELEASE, QUO_BUILD,
-                node.sizes.memory_bytes, node.sizes.record_cache_bytes, node.sizes.cache_bytes);
+                node.sizes.memory_bytes, node.sizes.record_cache_bytes, node.sizes.cache_bytes,
+                node.sizes.write_buffer_bytes, node.sizes.disk_reserve_bytes);
         if (node.waits)
             quo_log(QUO_LOG_INFO, "node.waits", "why=\"%s\"",
                     node.was_removed
@@ -770,6 +773,13 @@ static uint32_t raise_descriptors(void)
     return (uint32_t)(QUO_ENGINE_OPEN_TABLES + QUO_MIN(spare - node.more_connections, more));
 }
 
+static uint64_t measure_free_disk(void)
+{
+    struct statvfs disk;
+
+    return statvfs(settings->data, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : 0;
+}
+
 static void start(struct quo_node_arguments *arguments)
 {
     char why[WHY_MAX];
@@ -781,7 +791,8 @@ static void start(struct quo_node_arguments *arguments)
     if (node.map == NULL)
         quo_fail("out of memory");
     read_links(&arguments->common);
-    node.sizes = quo_machine_size_caches_and_threads(quo_machine_read_limits(""), settings);
+    node.sizes =
+        quo_machine_choose_sizes(quo_machine_read_limits(""), measure_free_disk(), settings);
     const uint32_t open_tables_max = raise_descriptors();
     node.loop = quo_loop_new();
     if (node.loop == NULL)

@@ -18,6 +18,9 @@ struct quo_engine_options {
     struct quo_mailbox *mailbox; /* where completions are posted */
     uint64_t block_cache_bytes;
     uint64_t write_buffer_bytes;
+    /* More write buffer, for small records only. The limits that derive from the buffer's size,
+     * such as those for reclaiming space, do not grow with it. */
+    uint64_t extra_buffer_bytes;
     uint64_t changes_bytes;      /* that the tables of QUO_FAMILY_CHANGES may take */
     uint64_t disk_reserve_bytes; /* New data leaves these free, and commits a third of them. */
     uint32_t reader_threads;     /* 1 to 64: for single keys, and as many again for ranges */

@@ -30,6 +30,22 @@ TEST(rocksdb_is_held_to_the_memory_files_and_threads_that_were_set)
     }
 }
 
+TEST(the_extra_write_buffer_serves_small_records_and_needs_more_room_to_compact)
+{
+    database = (struct quo_database){0};
+    wanted = (struct quo_engine_options){
+        .block_cache_bytes = MIB, .write_buffer_bytes = 64 * MIB, .extra_buffer_bytes = 192 * MIB};
+    assert_int_equal(quo_database_build_options(&database, &wanted, why, sizeof why), QUO_OK);
+    assert_int_equal(
+        rocksdb_options_get_write_buffer_size(database.family_options[QUO_FAMILY_DATA]), 128 * MIB);
+    assert_int_equal(
+        rocksdb_options_get_write_buffer_size(database.family_options[QUO_FAMILY_LARGE]), 32 * MIB);
+    assert_int_equal(rocksdb_options_get_db_write_buffer_size(database.options), 256 * MIB);
+    assert_int_equal(rocksdb_options_get_max_total_wal_size(database.options), 320 * MIB);
+    assert_int_equal(database.backlog_bytes_max, 40 * (128 * MIB));
+    quo_database_free(&database);
+}
+
 TEST(a_table_that_a_start_leaves_closed_is_preloaded_unless_the_store_is_closing)
 {
     static struct rocks_store store = {.gate = PTHREAD_RWLOCK_INITIALIZER};

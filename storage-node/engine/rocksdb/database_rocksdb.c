@@ -16,6 +16,7 @@
 #define COMPACTION_BYTES (UINT64_C(512) << 20) /* RocksDB exceeds this by a few tables. */
 #define TABLES_SLACK_BYTES (UINT64_C(256) << 20)
 #define BACKLOG_BYTES_MAX (UINT64_C(1280) << 20) /* Then level 0 is full, and writes stall. */
+#define LEVEL_0_TABLES_MAX 40u
 
 /* The list of changes is in the default family, which stores of all releases have. */
 const char *const quo_database_family_names[QUO_DATABASE_FAMILIES] = {
@@ -94,8 +95,10 @@ static void set_db_options(rocksdb_options_t *options, const struct quo_engine_o
      * be harder to tell from damage. */
     rocksdb_options_set_wal_recovery_mode(options,
                                           rocksdb_tolerate_corrupted_tail_records_recovery);
-    rocksdb_options_set_db_write_buffer_size(options, wanted->write_buffer_bytes);
-    rocksdb_options_set_max_total_wal_size(options, 2 * wanted->write_buffer_bytes);
+    rocksdb_options_set_db_write_buffer_size(options, wanted->write_buffer_bytes +
+                                                          wanted->extra_buffer_bytes);
+    rocksdb_options_set_max_total_wal_size(options, 2 * wanted->write_buffer_bytes +
+                                                        wanted->extra_buffer_bytes);
     rocksdb_options_set_max_write_buffer_number(options, 4);
     /* There is only one writer, and hashed memtables do not support more. */
     rocksdb_options_set_allow_concurrent_memtable_write(options, 0);
@@ -199,15 +202,20 @@ enum quo_status quo_database_build_options(struct quo_database *database,
      * and the log's next sync waits behind it. */
     set_option_if_known(database->options, "strict_bytes_per_sync=true");
     set_db_options(database->options, wanted);
+    database->backlog_bytes_max = BACKLOG_BYTES_MAX + LEVEL_0_TABLES_MAX *
+                                                          wanted->extra_buffer_bytes /
+                                                          family_share[QUO_FAMILY_DATA];
     database->cache_bytes = wanted->block_cache_bytes;
     database->cache = make_block_cache(database->cache_bytes);
     table = make_table_options(database->cache);
     rocksdb_options_set_block_based_table_factory(database->options, table);
     rocksdb_block_based_options_destroy(table);
     for (int i = 0; i < QUO_DATABASE_FAMILIES; i++) {
+        const uint64_t buffer =
+            wanted->write_buffer_bytes + (i == QUO_FAMILY_DATA ? wanted->extra_buffer_bytes : 0);
         database->family_options[i] = rocksdb_options_create_copy(database->options);
         rocksdb_options_set_write_buffer_size(database->family_options[i],
-                                              wanted->write_buffer_bytes / family_share[i]);
+                                              buffer / family_share[i]);
     }
     filter_memtable(database->family_options[QUO_FAMILY_DATA]);
     if (wanted->saves_space) {
@@ -341,8 +349,8 @@ uint64_t quo_database_max_compaction_bytes(const struct quo_database *database)
     const uint64_t backlog =
         quo_database_sum_property(database, "rocksdb.estimate-pending-compaction-bytes");
 
-    return QUO_MIN(tables,
-                   COMPACTION_BYTES + TABLES_SLACK_BYTES + QUO_MIN(backlog, BACKLOG_BYTES_MAX));
+    return QUO_MIN(tables, COMPACTION_BYTES + TABLES_SLACK_BYTES +
+                               QUO_MIN(backlog, database->backlog_bytes_max));
 }
 
 uint64_t quo_database_get_property(const struct quo_database *database, const char *property)

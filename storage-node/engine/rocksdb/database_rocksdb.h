@@ -31,7 +31,7 @@ struct quo_database {
     rocksdb_t *db; /* NULL while it is closed */
     rocksdb_column_family_handle_t *families[QUO_DATABASE_FAMILIES];
     rocksdb_cache_t *cache;
-    uint64_t cache_bytes;
+    uint64_t cache_bytes, backlog_bytes_max;
     rocksdb_options_t *options;
     rocksdb_options_t *family_options[QUO_DATABASE_FAMILIES];
 };

@@ -32,6 +32,7 @@ static int begin(void **state)
 {
     (void)state;
     settings.memory_bytes = settings.record_cache_bytes = settings.cache_bytes = QUO_CONFIG_AUTO;
+    settings.write_buffer_bytes = settings.disk_reserve_bytes = QUO_CONFIG_AUTO;
     settings.reader_threads = settings.compaction_threads = QUO_CONFIG_AUTO;
     scratch_make(&scratch);
     return 0;
@@ -124,12 +125,40 @@ TEST(sizes_follow_the_machine)
     };
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        const struct quo_node_sizes sizes =
-            quo_machine_size_caches_and_threads(rows[i].machine, &settings);
+        const struct quo_node_sizes sizes = quo_machine_choose_sizes(rows[i].machine, 0, &settings);
         assert_int_equal(sizes.record_cache_bytes, rows[i].record_mib * MIB);
         assert_int_equal(sizes.cache_bytes, rows[i].block_mib * MIB);
         assert_int_equal(sizes.reader_threads, rows[i].readers);
         assert_int_equal(sizes.compaction_threads, rows[i].compactions);
+    }
+}
+
+TEST(the_write_buffer_grows_only_with_memory_and_room_for_its_reserve)
+{
+    const uint64_t any = QUO_CONFIG_AUTO;
+    const struct {
+        uint64_t memory, disk_free, set_buffer, set_reserve, buffer_mib, reserve_mib;
+    } rows[] = {
+        {512 * MIB, 100 * GIB, any, any, 64, 128},
+        {GIB, 100 * GIB, any, any, 96, 192},
+        {128 * GIB, 100 * GIB, any, any, 256, 512},
+        {128 * GIB, 8 * GIB, any, any, 128, 256},
+        /* These nodes must keep the reserve that they had in 0.6.0. */
+        {128 * GIB, 3 * GIB, any, any, 64, 128},
+        {128 * GIB, 100 * GIB, GIB, any, 1024, 128},
+        {128 * GIB, 100 * GIB, any, 200 * MIB, 100, 200},
+        {128 * GIB, 100 * GIB, any, 0, 64, 0},
+    };
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        settings.write_buffer_bytes = rows[i].set_buffer;
+        settings.disk_reserve_bytes = rows[i].set_reserve;
+        const struct quo_node_sizes sizes = quo_machine_choose_sizes(
+            (struct quo_machine){rows[i].memory, 1}, rows[i].disk_free, &settings);
+        assert_int_equal(sizes.write_buffer_bytes, rows[i].buffer_mib * MIB);
+        assert_int_equal(sizes.disk_reserve_bytes, rows[i].reserve_mib * MIB);
+        assert_int_equal(sizes.extra_buffer_bytes,
+                         rows[i].set_buffer == any ? (rows[i].buffer_mib - 64) * MIB : 0);
     }
 }
 
@@ -140,7 +169,7 @@ TEST(what_is_set_counts)
     settings.memory_bytes = 2 * GIB;
     settings.record_cache_bytes = 0;
     settings.reader_threads = 64;
-    const struct quo_node_sizes sizes = quo_machine_size_caches_and_threads(large, &settings);
+    const struct quo_node_sizes sizes = quo_machine_choose_sizes(large, 0, &settings);
     assert_int_equal(sizes.record_cache_bytes, 0);
     assert_int_equal(sizes.cache_bytes, 192 * MIB);
     assert_int_equal(sizes.reader_threads, 64);
