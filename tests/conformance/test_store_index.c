@@ -168,6 +168,26 @@ TEST(overwriting_a_permanent_record_writes_nothing_else)
     assert_int_equal(writes[1] - writes[0], 9);
 }
 
+/* This is what an atomic batch does to a new key. */
+TEST(carrying_out_an_intent_needs_a_new_entry_only_if_the_key_is_dead)
+{
+    static const uint32_t traits[] = {DELETED | HELD, PLAIN, DELETED | HELD, DELETED};
+    uint64_t writes[QUO_COUNT(traits)];
+
+    migrate_store();
+    for (uint32_t i = 0; i < QUO_COUNT(traits); i++) {
+        open_store(0);
+        write_keys(1, 10, STATE(2 + i, traits[i]));
+        assert_true(compare_all_records());
+        close_store();
+        open_bare();
+        writes[i] = rocksdb_get_latest_sequence_number(bare.db);
+        quo_database_free(&bare);
+    }
+    assert_int_equal(writes[2] - writes[0], 2 * 9);
+    assert_int_equal(writes[3] - writes[2], 2 * 9);
+}
+
 static bool count_whole_record(void *count, struct quo_slice key, struct quo_slice record)
 {
     expect_entry_of_model(&(struct quo_range_entry){key, record, (uint32_t)record.len}, ALL_BYTES);

@@ -112,6 +112,7 @@ static void check_replaced(const struct sim_cell *cell, struct quo_replaced said
     QUO_INVARIANT(said.size == old.len || (old.len == 0 && !said.is_permanent));
     QUO_INVARIANT(!said.is_permanent ||
                   (old.data[1] & (QUO_RECORD_TOMBSTONE | QUO_RECORD_EXPIRES)) == 0);
+    QUO_INVARIANT(!said.has_intent || (old.len > 0 && (old.data[1] & QUO_RECORD_INTENT) != 0));
 }
 
 static void apply_visible(struct sim_disk *disk, const struct sim_writes *writes)

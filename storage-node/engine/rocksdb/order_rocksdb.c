@@ -31,6 +31,12 @@ static struct quo_slice strip_partition(struct quo_slice bytes)
     return quo_slice(bytes.data + PARTITION_SIZE, bytes.len - PARTITION_SIZE);
 }
 
+bool quo_order_entry_shows_record(uint8_t flags)
+{
+    return (flags & QUO_RECORD_INTENT) == 0 &&
+           (flags & (QUO_RECORD_TOMBSTONE | QUO_RECORD_EXPIRES)) != 0;
+}
+
 static struct quo_slice encode_entry(struct quo_slice key, struct quo_slice record,
                                      uint8_t out[ENTRY_MAX])
 {
@@ -38,8 +44,7 @@ static struct quo_slice encode_entry(struct quo_slice key, struct quo_slice reco
     uint8_t flags;
     size_t len = 0;
 
-    if (quo_record_peek(record, &version, &flags) == QUO_OK && (flags & QUO_RECORD_INTENT) == 0 &&
-        (flags & (QUO_RECORD_TOMBSTONE | QUO_RECORD_EXPIRES)) != 0)
+    if (quo_record_peek(record, &version, &flags) == QUO_OK && quo_order_entry_shows_record(flags))
         len = QUO_MIN(record.len, (size_t)QUO_RECORD_EXPIRY_HEAD);
     memcpy(out, key.data, PARTITION_SIZE);
     quo_slice_copy(out + PARTITION_SIZE, quo_slice(record.data, len));

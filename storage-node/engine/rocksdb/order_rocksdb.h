@@ -18,6 +18,8 @@
 
 /* Returns whether keys with this storage key's namespace are indexed. */
 bool quo_order_covers_key(struct quo_slice key);
+/* Returns whether the entry of a record with these flags includes its first bytes. */
+bool quo_order_entry_shows_record(uint8_t flags);
 
 /* The first QUO_RECORD_EXPIRY_HEAD bytes of the record are enough. */
 void quo_order_put(struct rocks_store *s, rocksdb_writebatch_t *batch, struct quo_slice key,

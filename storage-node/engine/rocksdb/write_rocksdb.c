@@ -64,8 +64,9 @@ static void put_record(struct rocks_store *s, struct quo_batch *batch, struct qu
         quo_database_delete(&s->database, batch->native, QUO_FAMILY_LARGE, key);
     if (quo_record_peek(record, &version, &flags) != QUO_OK)
         return;
-    /* All permanent records of a key have the same entry, so most overwrites need none. */
-    if (!old.is_permanent || (flags & (QUO_RECORD_TOMBSTONE | QUO_RECORD_EXPIRES)) != 0 ||
+    /* A key has the same entry for all records that are permanent or have an intent, so most
+     * overwrites need none. */
+    if (!(old.is_permanent || old.has_intent) || quo_order_entry_shows_record(flags) ||
         !begin_trusting_index(s, batch))
         quo_order_put(s, batch->native, key, record);
     /* The server reports what a tombstone frees. */
