@@ -73,12 +73,13 @@ static int64_t now_ns(void)
     return now.tv_sec * SECOND_NS + now.tv_nsec;
 }
 
+/* With libfaketime, a sleep until an absolute time fails at once, and this loop would spin. */
 static void sleep_until(int64_t end_ns)
 {
-    const struct timespec end = {.tv_sec = end_ns / SECOND_NS, .tv_nsec = end_ns % SECOND_NS};
-
-    while (now_ns() < end_ns)
-        clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL);
+    for (int64_t left_ns; (left_ns = end_ns - now_ns()) > 0;) {
+        const struct timespec left = {left_ns / SECOND_NS, left_ns % SECOND_NS};
+        clock_nanosleep(CLOCK_MONOTONIC, 0, &left, NULL);
+    }
 }
 
 /* Returns NULL for what is not on a disk, such as a socket. */
