@@ -26,7 +26,7 @@ from report import markdown_table
 from systems import BIN, fill, http_request, prepare, write_requests
 
 POSTS, BATCH_LINES = 50000, 200
-PHASE_SECONDS = 10  # The measurements before a flood take at most this long.
+PHASE_SECONDS = 5  # The measurements before a flood take at most this long.
 SLICE_SECONDS = 3  # The cluster's own work is measured in slices, and the worst one counts.
 OURS, OTHER, POSTGRES = "Quorate", "--against", "PostgreSQL"
 Figures: typing.TypeAlias = dict[str, float]
