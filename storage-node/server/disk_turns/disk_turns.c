@@ -48,11 +48,15 @@ uint64_t quo_disk_turns_rest_end_us(const struct quo_disk_turns *turns, uint64_t
     return !turns->is_writing_bulk && now_us < end_us ? end_us : UINT64_MAX;
 }
 
-/* Bulk that gathered during a bulky commit would follow it at once, and leave no time to rest. */
+/* Bulk that gathered during a bulky commit would follow it at once, and leave no time to rest. But
+ * if no rest will follow, it has to gather now: it may need to read its key first, and would then
+ * miss the next commit. */
 bool quo_disk_turns_must_wait(const struct quo_disk_turns *turns, uint64_t now_us)
 {
-    return turns->is_writing_bulk ? !QUO_MUTANT(BULK_PILES_UP)
-                                  : quo_disk_turns_rest_end_us(turns, now_us) != UINT64_MAX;
+    if (!turns->is_writing_bulk)
+        return quo_disk_turns_rest_end_us(turns, now_us) != UINT64_MAX;
+    const bool will_rest = turns->owed_us + turns->last_due_us >= 0;
+    return (will_rest || QUO_MUTANT(BULK_MISSES_TURN)) && !QUO_MUTANT(BULK_PILES_UP);
 }
 
 /* Returns 0 if there was no small commit lately. The next rest then makes room for one. */
@@ -96,8 +100,8 @@ void quo_disk_turns_end_commit(struct quo_disk_turns *turns, uint64_t began_us, 
     const uint64_t bulk_us = took_us - QUO_MIN(sync_us, took_us);
     turns->is_writing_bulk = false;
     turns->bulk_ended_us = now_us;
-    turns->owed_us =
-        began_us < turns->needed_until_us && !QUO_MUTANT(BULK_NEVER_RESTS)
-            ? QUO_MIN(turns->owed_us + (int64_t)bulk_us * REST_PERCENT / 100, REST_MAX_US)
-            : 0;
+    turns->last_due_us = (int64_t)bulk_us * REST_PERCENT / 100;
+    turns->owed_us = began_us < turns->needed_until_us && !QUO_MUTANT(BULK_NEVER_RESTS)
+                         ? QUO_MIN(turns->owed_us + turns->last_due_us, REST_MAX_US)
+                         : 0;
 }

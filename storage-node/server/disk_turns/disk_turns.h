@@ -27,6 +27,7 @@ struct quo_disk_turns {
     bool is_writing_bulk;
     uint64_t bulk_ended_us; /* When the last bulky commit ended. */
     int64_t owed_us;        /* The rest that was due then. It is negative after an overlong one. */
+    int64_t last_due_us;    /* How much that commit added to it. */
 };
 
 /* Notes a write of so many bytes that has arrived. Returns whether it takes turns. */

@@ -19,6 +19,7 @@ struct scene {
     uint32_t ns;       /* Their namespace. */
     uint32_t bytes;    /* The size of every eighth of them. */
     bool is_repair;    /* The node has fetched the large values itself. */
+    bool is_cold;      /* A large value has to wait for a read of the one that it replaces. */
     uint32_t fewer;    /* The flood sends so many fewer than AT_ONCE at a time. */
     enum quo_mutant mutant;
 };
@@ -90,6 +91,7 @@ static struct outcome play_scene(struct scene scene)
     h.map->namespaces[2].value_max = MIB; /* NS_CRDT */
     harness_open(&h);
     h.mono_us += 20000000; /* The commits of the start took no time, and are forgotten by now. */
+    quo_store_memory_faults(h.store)->get_would_block = scene.is_cold;
     memset(sent_us, 0, sizeof sent_us);
     quo_mutant_planted = scene.mutant;
     for (uint32_t sent = 0, stored = 0; stored < VALUES; outcome.flood_us += STEP_US) {
@@ -166,6 +168,16 @@ TEST(where_syncs_are_slow_it_keeps_more)
     slow.sync_us = 40000;
     assert_in_range(kept_percent(slow), 75, 100);
     assert_in_range(kept_percent(with_mutant(slow, QUO_MUTANT_REST_COUNTS_SYNC)), 0, 74);
+}
+
+TEST(it_keeps_as_much_if_its_writes_have_to_read_first)
+{
+    struct scene cold = bank;
+
+    cold.sync_us = 40000;
+    cold.is_cold = true;
+    assert_in_range(kept_percent(cold), 75, 100);
+    assert_in_range(kept_percent(with_mutant(cold, QUO_MUTANT_BULK_MISSES_TURN)), 0, 66);
 }
 
 TEST(a_proxy_is_asked_to_send_less_only_if_enough_would_be_left)
