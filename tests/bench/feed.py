@@ -251,7 +251,8 @@ def measure_row(site: Site, theirs: postgres.Postgres, row: Row,
     authors, seconds = arguments.authors, arguments.seconds
     script, rounds = row.script(authors, site.has_writers), []
     site.choose(row.exchanges(site, authors, seconds))
-    site.measure(seconds, CLIENTS)  # This warms the caches, which the restart has emptied.
+    # This warms the caches, which the restart has emptied, and takes longer with more authors.
+    site.measure(max(seconds, authors // 1000), CLIENTS)
     # The systems take turns, so that a slow minute hits both.
     for _ in range(arguments.rounds):
         site.choose(row.exchanges(site, authors, seconds))
@@ -304,6 +305,8 @@ def main(words: list[str]) -> int:
     parser.add_argument("--seconds", type=int, default=2, help="of each measurement (2)")
     parser.add_argument("--rounds", type=int, default=3, help="in which the systems take turns (3)")
     parser.add_argument("--only", default="", metavar="REGEX", help="rows in whose name it is")
+    parser.add_argument("--memory", default="auto", metavar="BYTES",
+                        help="memory_bytes of each node (auto, which is the default of a node)")
     parser.add_argument("--writes", action="store_true", help="with one write for ten reads")
     parser.add_argument("--sizes", action="store_true",
                         help="merged pages of 100 and 1,000 names instead, with one client")
@@ -317,7 +320,7 @@ def main(words: list[str]) -> int:
         parser.error("it needs at least 100 authors, one second and one round")
     prepare()
     tempfile.tempdir = str(arguments.folder.resolve())
-    with quorate_cluster.Cluster(node_settings="memory_bytes = 536870912;",
+    with quorate_cluster.Cluster(environment={"QUORATE_NODE_MEMORY_BYTES": arguments.memory},
                                  proxy_settings="") as cluster:
         site = Site(cluster)
         if arguments.sizes:

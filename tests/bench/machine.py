@@ -61,6 +61,12 @@ def cpu_seconds(pids):
     return total / TICKS
 
 
+def family_cpu_seconds(pid):
+    """Includes the process's children, also those that have ended."""
+    ended = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[13:15]
+    return cpu_seconds([pid, *children_of(pid)]) + sum(map(int, ended)) / TICKS
+
+
 def settle(pids, seconds=10):
     """Waits until these processes have done what others have left them with: until they take less
     than a tenth of a core, but no longer than `seconds`."""
@@ -74,10 +80,14 @@ def settle(pids, seconds=10):
         before = now
 
 
+def children_of(pid):
+    return [int(path.parent.name) for path in pathlib.Path("/proc").glob("[0-9]*/stat")
+            if has_parent(path, str(pid))]
+
+
 def kernel_threads():
     """Writing to the disk takes their time, whoever wrote."""
-    return [int(path.parent.name) for path in pathlib.Path("/proc").glob("[0-9]*/stat")
-            if has_parent(path, "2")]
+    return children_of(2)
 
 
 def has_parent(path, parent):

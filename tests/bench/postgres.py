@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 import typing
 
+import machine
 from flood_disks import Disk
 from generators import percentile
 from systems import HERE, quorate_cluster
@@ -85,6 +86,10 @@ class Postgres:
         times = sorted(int(line.split()[2]) for line in log.read_text().splitlines())
         log.unlink()
         return float(percentile(times, 0.99) / 1000)
+
+    def cpu_seconds(self) -> list[float]:
+        """Returns the processor time of the primary and the standby, with all their processes."""
+        return [machine.family_cpu_seconds(server.pid) for server in self.servers]
 
     def transfer(self, script: str, clients: int, seconds: int) -> float:
         """Measures a script that moves money, and checks the books."""
