@@ -99,9 +99,12 @@ def build(version: str, optimised: bool = False) -> pathlib.Path:
         archive = folder / "sources.tar"
         call("git", "-C", ROOT, "archive", "--output", archive, release)
         call("tar", "-xf", archive, "-C", sources)
-        # They know neither the warnings of later compilers nor later releases of RocksDB.
+        # They know neither the warnings of later compilers nor later releases of RocksDB. The
+        # programs are kept, so ccache would never be asked again, and filling it costs half as
+        # much as compiling.
         compile_in(folder, sources,
                    ["-DQUO_TESTS=OFF", "-DCMAKE_C_FLAGS=-w", "-DQUO_OTHER_LIBRARIES=ON",
+                    "-DCMAKE_C_COMPILER_LAUNCHER=",
                     "-DCMAKE_BUILD_TYPE=Release" if optimised
                     else "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0"])
     return folder
