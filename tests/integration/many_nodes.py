@@ -6,6 +6,7 @@ import socket
 import statistics
 from typing import Any
 
+import beat
 from backups import BackupTest
 from batches import LINES
 from cluster import ClusterTest, wait_until
@@ -68,8 +69,11 @@ class ManyNodes(ClusterTest):
             self.assertTrue(self.client.request("GET", f"/v1/changes/bank?since={position}")
                             .json["complete"])
             return self.count_bytes() - before
-        # The proxy's own questions to the nodes can only add to a count.
-        self.assertLess(min(count_page() for _ in range(9)), 208 * len(self.cluster.nodes))
+        # While time stands, the proxy asks the nodes nothing by itself. Answers to what it has
+        # asked before arrive during the first page.
+        with beat.standing():
+            pages = [count_page() for _ in range(10)]
+        self.assertLess(statistics.mean(pages[1:]), 208 * len(self.cluster.nodes))
 
     def test_nobody_waits_until_a_node_that_hangs_is_given_up(self) -> None:
         client, proxy = self.client, self.cluster.proxies[0]

@@ -8,9 +8,8 @@ import random
 import shutil
 import tempfile
 import unittest
-from collections.abc import Iterator
 
-from cluster import Cluster, Process, nightly, wait_until
+from cluster import Cluster, Process, wait_until
 from damage import HEALING_SECONDS, damage_largest_table
 from stored_data import find_archive, unpack
 
@@ -19,10 +18,11 @@ RESERVE = "QUORATE_NODE_DISK_RESERVE_BYTES"
 
 
 def count_bytes_read(node: Process) -> int:
-    """The first thread is left out, because it reads only sockets."""
-    whole, first = (int(pathlib.Path(f"/proc/{node.pid}/{name}").read_text().split()[1])
-                    for name in ("io", f"task/{node.pid}/io"))
-    return whole - first
+    """The first thread is left out, because it reads only sockets. So are RocksDB's own threads,
+    which may begin a compaction at any moment."""
+    return sum(int((task / "io").read_text().split()[1])
+               for task in pathlib.Path(f"/proc/{node.pid}/task").iterdir()
+               if task.name != str(node.pid) and "rocksdb:" not in (task / "comm").read_text())
 
 
 class NewStore(unittest.TestCase):
@@ -39,28 +39,21 @@ class NewStore(unittest.TestCase):
                  for number in range(2000))
         self.client.request("POST", "/v1/batch", "\n".join(lines).encode(),
                             {"Content-Type": "application/x-ndjson"})
-        # A compaction that begins meanwhile is counted too, so that calls for another try.
-        self.assertTrue(any(max(self.measure_cold_listings()) < 150000 for _ in range(3)))
-
-    def measure_cold_listings(self) -> Iterator[int]:
         self.node.terminate()
         self.node.start()
         self.cluster.wait_for_links()
-        # The end of the first listing may start a compaction.
-        wait_until(lambda: self.client.request("GET", "/v1/kv/bank?order=key").status == 200 and
-                   self.node.metric("quorate_node_compactions_running") == 0, 30,
-                   "the tables are at rest")
+        wait_until(lambda: self.client.request("GET", "/v1/kv/bank?order=key").status == 200, 30,
+                   "the node lists in order")
         for prefix, count in (("photo/1", 10), ("user/199", 11)):
             before = count_bytes_read(self.node)
             page = self.client.request("GET", f"/v1/kv/default?order=key&prefix={prefix}")
             self.assertEqual(len(page.json["keys"]), count)
-            yield count_bytes_read(self.node) - before
+            self.assertLess(count_bytes_read(self.node) - before, 150000)
 
     def count_unreadable(self, level: str) -> int:
         return sum(self.client.get(key, f"level={level}").body != value
                    for key, value in PHOTOS.items())
 
-    @nightly
     def test_a_damaged_large_value_is_taken_from_the_others(self) -> None:
         self.start(nodes=3)
         damage_largest_table(self.node)
@@ -70,7 +63,6 @@ class NewStore(unittest.TestCase):
         wait_until(lambda: self.count_unreadable("all") == 0, HEALING_SECONDS, "the value is back")
         self.assertEqual(self.node.metric("quorate_node_records_healed_total"), 1)
 
-    @nightly
     def test_large_values_whose_stubs_are_damaged_are_taken_from_the_others(self) -> None:
         self.start(nodes=3)
         self.assertEqual(self.client.put("deleted", bytes(200000), "level=all").status, 204)

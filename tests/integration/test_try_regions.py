@@ -7,6 +7,7 @@ import sys
 import unittest
 from typing import Any
 
+import beat
 import browser
 from client import Client
 from cluster import ROOT, in_threads, wait_until
@@ -44,14 +45,13 @@ class FarApart(RegionsTest):
                 self.assertEqual(got, shown, example.command)
             return seconds
 
-        def outruns_the_distance() -> bool:
-            eventual, strong = type_all(examples[:stale])
-            self.assertGreaterEqual(strong, TRIP_MS / 1000)
-            return shell.run(examples[stale].command) == examples[stale].output and \
-                eventual < TRIP_MS / 1000
-
-        # The test's clock does not wait for curl, which a busy machine can hold up for that long.
-        self.assertTrue(any(outruns_the_distance() for _ in range(3)))
+        _, strong = type_all(examples[:stale])
+        self.assertGreaterEqual(strong, TRIP_MS / 1000)
+        # While time stands, nothing reaches another region, however long curl is held up.
+        with beat.standing():
+            answer = ask(self.start.port, "GET", "/v1/kv/default/name?level=eventual")
+            self.assertEqual(answer.body, b"Ada")
+            type_all([examples[stale]])
         type_all(examples[stale + 1:])
 
     def test_mistakes_are_explained(self) -> None:
