@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-# labels: integration night
+# labels: integration
 """Memory stays flat over many operations and many idle connections."""
 import resource
 import socket
 import unittest
 
 from client import Client
-from cluster import PATIENCE, Cluster, in_threads
+from cluster import PATIENCE, Cluster, in_threads, nightly
 
 MIB = 1024 * 1024
 
@@ -31,6 +31,7 @@ def work(cluster, operations, keys=1000, workers=8):
 
 
 class Endurance(unittest.TestCase):
+    @nightly
     def test_memory_is_flat_over_many_operations(self):
         with Cluster() as cluster:
             self.assertEqual(work(cluster, 40000), [])

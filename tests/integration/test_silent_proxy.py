@@ -11,7 +11,7 @@ import unittest
 
 import browser
 import javascript
-from cluster import Threads, in_threads, nightly, wait_until
+from cluster import Threads, in_threads, wait_until
 from javascript import quorate
 
 NAMESPACES = json.dumps({"namespaces": [
@@ -138,7 +138,6 @@ class Node(Python):
         return javascript.Client(self.program, urls, timeout=600)
 
 
-@nightly
 @unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
 class Browser(TwoProxies):
     def make(self, urls):

@@ -8,7 +8,7 @@ import unittest
 
 import releases
 from access import TOKENS, identity, reload, sha256
-from cluster import in_threads, nightly, wait_until
+from cluster import in_threads, wait_until
 from etcds import Etcd
 from guarded import ADMIN, GuardedCluster, GuardedTest, add_settings, write_access
 
@@ -120,7 +120,6 @@ class Tokens(TokensTest):
         wait_until(lambda: re.search(rf"revoked=({count}|{count + 1})\b", self.second.log()), 60,
                    "the second proxy has them")
 
-    @nightly
     def test_revoked_tokens_leave_room_for_valid_ones(self) -> None:
         old = self.add("shop", "--watch")
         self.revoke_many(50000)
@@ -181,7 +180,6 @@ class Tokens(TokensTest):
         reload(self.second)
         self.revoke("reader")
 
-    @nightly
     def test_concurrent_additions_up_to_the_limit(self):
         def add_many(number):
             many = [identity(f"app-{i}", "", f"{number}-{i:032}") for i in range(125)]
@@ -193,7 +191,6 @@ class Tokens(TokensTest):
         self.assertEqual(self.post(ADMIN, identity("gone", "")).status, 200)
 
 
-@nightly
 class OtherClusters(TokensTest):
     @unittest.skipUnless(shutil.which("etcd"), "etcd is not installed")
     def test_tokens_work_beside_etcd_and_outlast_it(self):

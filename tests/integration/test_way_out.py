@@ -9,7 +9,7 @@ import subprocess
 import unittest
 from typing import Any
 
-from cluster import BIN, nightly, wait_until
+from cluster import BIN, wait_until
 from damage import damage_largest_table
 from on_call import OnCall
 
@@ -51,7 +51,6 @@ class WayOut(OnCall):
         self.type("address", f"node-2=127.0.0.1:{port}")
         self.follow_advice()
 
-    @nightly
     def test_an_emptied_node_waits_for_a_lost_one(self) -> None:
         self.begin()
         self.write(10)
@@ -80,7 +79,6 @@ class WayOut(OnCall):
         self.assertFalse(json.loads((self.node("node-2").data / "MAP").read_text())
                          ["nodes"][0].get("leaving"))
 
-    @nightly
     def test_a_damaged_store_is_kept_while_another_node_is_missing(self) -> None:
         self.begin()
         self.write(200, 4000)
