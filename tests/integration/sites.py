@@ -9,8 +9,8 @@ import unittest
 from typing import Iterator
 
 from cluster import BIN, ROOT, wait_until
-from machines import Machines
-from own_network import inside
+from machines import Machines, why_impossible
+from own_network import in_own_network
 from packages import as_first_release, as_next_release, make_archive, make_packages, repack
 from pages import block, commands_of, under
 
@@ -37,7 +37,8 @@ with socket.socket(fileno=0) as link:
 """
 
 
-@inside
+@unittest.skipIf(why_impossible(), why_impossible())
+@in_own_network()
 class Site(unittest.TestCase):
     """Machines on which an operator types what the manual says."""
     count = 4

@@ -9,7 +9,7 @@ import socket
 import unittest
 
 from cluster import Cluster
-from own_network import inside, outside, run_inside
+from own_network import in_own_network
 
 HOSTS = "127.0.0.1 localhost\n::1 localhost ip6-localhost\n"
 # As on many machines: IPv4 for all, IPv6 for this machine alone.
@@ -22,16 +22,7 @@ mount --bind "$folder/hosts" /etc/hosts
 WITHOUT_IPV6 = "ip address delete ::1/128 dev lo\n"
 
 
-@outside
-class Localhost(unittest.TestCase):
-    def test_with_both_addresses(self):
-        run_inside(self, __file__, NETWORK, hosts=HOSTS)
-
-    def test_without_ipv6(self):
-        run_inside(self, __file__, NETWORK + WITHOUT_IPV6, hosts=HOSTS)
-
-
-@inside
+@in_own_network(NETWORK, hosts=HOSTS)
 class Inside(unittest.TestCase):
     def test_all_addresses_are_served_and_tried(self):
         found = socket.getaddrinfo("localhost", None, type=socket.SOCK_STREAM)
@@ -63,6 +54,11 @@ class Inside(unittest.TestCase):
             except OSError:
                 return False
             return True
+
+
+@in_own_network(NETWORK + WITHOUT_IPV6, hosts=HOSTS)
+class WithoutIpv6(Inside):
+    pass
 
 
 if __name__ == "__main__":

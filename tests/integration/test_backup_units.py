@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration night
+# labels: integration plain
 """The backup's units under a real systemd, with a script in the place of the command."""
 import tempfile
 import unittest
@@ -7,20 +7,13 @@ import unittest
 from client import ROOT
 from cluster import wait_until
 from machines import Machines, call, why_impossible
-from own_network import inside, outside, run_inside
+from own_network import in_own_network
 
 STATE = "/var/lib/quorate-backup"
 
 
-@outside
-class Outside(unittest.TestCase):
-    def test_in_a_network_of_its_own(self):
-        if why_impossible():
-            self.skipTest(why_impossible())
-        run_inside(self, __file__, "")
-
-
-@inside
+@unittest.skipIf(why_impossible(), why_impossible())
+@in_own_network("")
 class Units(unittest.TestCase):
     def setUp(self):
         machines = Machines(folder := self.enterContext(tempfile.TemporaryDirectory()), 1)
@@ -36,7 +29,9 @@ class Units(unittest.TestCase):
                 text = text.replace(old, new)
             self.machine.write(f"etc/systemd/system/{unit.name}", text)
         self.machine.write("etc/command", f"echo $1 >>{STATE}/runs; test -e {STATE}/chains\n")
-        self.machine.write("etc/postinst", (ROOT / "deploy/debian/command.postinst").read_text())
+        # No package is installed, so there are no modules to compile.
+        self.machine.write("etc/postinst", "py3compile() { :; }\n" +
+                           (ROOT / "deploy/debian/command.postinst").read_text())
         machines.boot()
 
     def await_success(self, script):

@@ -15,25 +15,14 @@ from unittest import mock
 import destinations
 from cluster import Cluster, die_with_parent, nightly, wait_until
 from command import begin_command
-from own_network import inside, outside, run_inside
+from own_network import LOOPBACK, in_own_network
 
 THERE = "offsite:backups"
 IS_S3 = "QUORATE_TEST_S3" in os.environ
 remote = destinations.s3_remote if IS_S3 else destinations.sftp_remote
 
 
-@outside
-class Outside(unittest.TestCase):
-    def test_with_sftp(self) -> None:
-        run_inside(self, __file__, "ip link set lo up\n")
-
-    @nightly
-    def test_with_s3(self) -> None:
-        destinations.fetch_s3_server()
-        run_inside(self, __file__, "ip link set lo up; unset AWS_CA_BUNDLE\n", QUORATE_TEST_S3="1")
-
-
-@inside
+@in_own_network()
 class Destination(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -235,6 +224,13 @@ class Destination(unittest.TestCase):
         self.await_status("a disk that a node needs too")
         self.assertEqual(len(list(disk.glob("chains/*Z"))), 1)
         self.assert_restores(str(disk), "blue")
+
+
+@nightly
+@in_own_network(LOOPBACK + "unset AWS_CA_BUNDLE\n", destinations.fetch_s3_server,
+                QUORATE_TEST_S3="1")
+class WithS3(Destination):
+    pass
 
 
 if __name__ == "__main__":

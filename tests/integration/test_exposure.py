@@ -11,7 +11,7 @@ import unittest
 from certificates import Certificates
 from cluster import Cluster, wait_until
 from linked import SecurableCluster
-from own_network import inside, outside, run_inside
+from own_network import in_own_network
 
 WARNINGS = ("access.open", "access.readable", "cluster.open")
 
@@ -25,7 +25,6 @@ def is_open(proxy):
     return {name for name in WARNINGS if proxy.metric(f'quo_open{{warning="{name}"}}')}
 
 
-@outside
 class Loopback(unittest.TestCase):
     def test_nothing_is_said(self):
         with Cluster(nodes=1) as cluster:
@@ -55,11 +54,8 @@ class Loopback(unittest.TestCase):
                     set(re.findall(r'event=file.readable file="([^"]+)"', proxy.log())),
                     {str(path) for path in warned})
 
-    def test_public_addresses(self):
-        run_inside(self, __file__, "ip link set lo up\n")
 
-
-@inside
+@in_own_network()
 class Public(unittest.TestCase):
     def test_what_is_open_is_said_once(self):
         everywhere = 'listen : { host = "0.0.0.0"; };'

@@ -10,8 +10,6 @@ from typing import Iterator
 
 import sites
 from cluster import wait_until
-from machines import why_impossible
-from own_network import outside, run_inside
 from pages import block, inline, under
 from sites import COMPUTER, WithSsh
 
@@ -29,14 +27,6 @@ while [ ! -e stop ]; do
     sleep 0.5
 done
 """
-
-
-@outside
-class Outside(unittest.TestCase):
-    def test_in_a_network_of_their_own(self) -> None:
-        if why_impossible():
-            self.skipTest(why_impossible())
-        run_inside(self, __file__, "ip link set lo up\n")
 
 
 class Page(WithSsh):

@@ -8,7 +8,7 @@ import unittest
 
 from client import new_key
 from cluster import Cluster, wait_until
-from own_network import inside, outside, run_inside
+from own_network import in_own_network
 from troubles import await_trouble
 
 MIB = 1 << 20
@@ -22,13 +22,7 @@ SETTINGS = f"write_buffer_bytes = {MIB}; disk_reserve_bytes = {90 * MIB};"
 JSON = {"Content-Type": "application/json"}
 
 
-@outside
-class FullDisks(unittest.TestCase):
-    def test_a_small_disk(self):
-        run_inside(self, __file__, DISK)
-
-
-@inside
+@in_own_network(DISK)
 class Inside(unittest.TestCase):
     def succeed(self, method, path, body=None, headers=None):
         answer = self.client.request(method, path, body, headers)

@@ -14,8 +14,7 @@ import yaml
 
 import other_systems
 from cluster import ROOT, wait_until
-from machines import why_impossible
-from own_network import outside, run_inside
+from own_network import in_own_network
 from pages import block, under
 from sites import COMPUTER, WithSsh
 
@@ -29,15 +28,7 @@ add chain inet wall in { type filter hook input priority 0; }
 add rule inet wall in iif eth0 tcp dport { 7101, 7201, 7443 } drop'"""
 
 
-@outside
-class Outside(unittest.TestCase):
-    def test_in_a_network_of_their_own(self) -> None:
-        other_systems.require("prometheus", "nft")
-        if why_impossible():
-            self.skipTest(why_impossible())
-        run_inside(self, __file__, "ip link set lo up\n")
-
-
+@in_own_network(before=lambda: other_systems.require("prometheus", "nft"))
 class Life(WithSsh):
     def test_from_the_start_to_a_replacement(self) -> None:
         self.install()

@@ -15,16 +15,10 @@ import unittest
 from unittest import mock
 
 from cluster import BIN, ROOT, die_with_parent, wait_until
-from own_network import inside, outside, run_inside
+from own_network import in_own_network
 
 
-@outside
-class Outside(unittest.TestCase):
-    def test_in_a_network_of_its_own(self) -> None:
-        run_inside(self, __file__, "ip link set lo up\n")
-
-
-@inside
+@in_own_network()
 class Foreground(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))

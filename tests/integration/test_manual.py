@@ -7,8 +7,6 @@ import re
 import unittest
 
 import operating
-from machines import why_impossible
-from own_network import outside, run_inside
 from pages import DOCS, block, blocks_of
 from sites import Installed
 
@@ -22,8 +20,7 @@ TYPISTS = ("operating.py", "sites.py", "test_manual.py", "test_manual_archive.py
 NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
 
 
-@outside
-class Outside(unittest.TestCase):
+class Blocks(unittest.TestCase):
     def test_no_block_is_left_out(self):
         typed = re.findall(r'block\("([\w-]+)", "([^"]+)"\)', "".join(
             pathlib.Path(__file__).with_name(name).read_text() for name in TYPISTS))
@@ -31,11 +28,6 @@ class Outside(unittest.TestCase):
             known = [*NOT_TYPED, *(words for name, words in typed if name == page)]
             for text in blocks_of(page):
                 self.assertTrue(any(words in text for words in known), f"{page}.md: {text}")
-
-    def test_in_a_network_of_their_own(self):
-        if why_impossible():
-            self.skipTest(why_impossible())
-        run_inside(self, __file__, "ip link set lo up\n")
 
 
 class Changing(operating.Changing):

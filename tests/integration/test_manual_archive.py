@@ -5,18 +5,8 @@ commands of packages.md in the place of each `apt install`."""
 import unittest
 
 import operating
-from machines import why_impossible
-from own_network import outside, run_inside
 from pages import block
 from sites import FromArchive
-
-
-@outside
-class Outside(unittest.TestCase):
-    def test_in_a_network_of_their_own(self):
-        if why_impossible():
-            self.skipTest(why_impossible())
-        run_inside(self, __file__, "ip link set lo up\n")
 
 
 class Installing(FromArchive):

@@ -6,7 +6,7 @@ import os
 import unittest
 
 from cluster import Cluster, wait_until
-from own_network import inside, outside, run_inside
+from own_network import in_own_network
 
 MIB = 1 << 20
 DISK = """
@@ -16,13 +16,7 @@ mount -t tmpfs -o size=24m tmpfs "$folder"
 SETTINGS = f"write_buffer_bytes = {MIB}; disk_reserve_bytes = {MIB};"
 
 
-@outside
-class Room(unittest.TestCase):
-    def test_a_small_disk(self):
-        run_inside(self, __file__, DISK)
-
-
-@inside
+@in_own_network(DISK)
 class Inside(unittest.TestCase):
     def test_a_node_with_too_little_room_is_refused(self):
         with Cluster(node_settings=SETTINGS) as cluster:

@@ -7,26 +7,24 @@ import time
 import unittest
 
 from cluster import ROOT, Cluster
-from own_network import inside, outside, run_inside
+from own_network import in_own_network
 
 HIDDEN = "mount -t proc -o subset=pid,hidepid=invisible proc /proc\nip link set lo up\n"
 
 
-@outside
-@unittest.skipIf(os.geteuid() != 0, "only root can hide parts of /proc")
 class Sandbox(unittest.TestCase):
     def test_as_in_the_services(self):
         sandbox = (ROOT / "deploy" / "systemd" / "sandbox.conf").read_text(encoding="ascii")
         self.assertIn("ProcSubset=pid\n", sandbox)
         self.assertIn("ProtectProc=invisible\n", sandbox)
-        run_inside(self, __file__, HIDDEN)
 
 
 def start_of(process):
     return process.metric("process_start_time_seconds")
 
 
-@inside
+@unittest.skipIf(os.geteuid() != 0, "only root can hide parts of /proc")
+@in_own_network(HIDDEN)
 class Inside(unittest.TestCase):
     def test_the_start_of_a_process_is_known(self):
         self.assertFalse(pathlib.Path("/proc/stat").exists())

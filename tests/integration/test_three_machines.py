@@ -7,17 +7,7 @@ their own, and the packages are installed as the page says.
 import unittest
 
 from cluster import wait_until
-from machines import why_impossible
-from own_network import outside, run_inside
 from sites import SERVICES, Site
-
-
-@outside
-class ThreeMachines(unittest.TestCase):
-    def test_in_a_network_of_their_own(self) -> None:
-        if why_impossible():
-            self.skipTest(why_impossible())
-        run_inside(self, __file__, "ip link set lo up\n")
 
 
 class Page(Site):

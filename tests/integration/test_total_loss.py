@@ -11,8 +11,7 @@ import unittest
 
 from cluster import BIN, ROOT, wait_until
 from destinations import ADDRESS, PASSWORD, S3_SERVER, USER, fetch_s3_server
-from machines import why_impossible
-from own_network import outside, run_inside
+from own_network import in_own_network
 from packages import make_packages
 from pages import block, under
 from sites import Site
@@ -32,15 +31,7 @@ print(json.dumps({name: {key: int(value.text) for key, value in db.items(name)}
 """
 
 
-@outside
-class Outside(unittest.TestCase):
-    def test_in_a_network_of_their_own(self) -> None:
-        if why_impossible():
-            self.skipTest(why_impossible())
-        fetch_s3_server()
-        run_inside(self, __file__, "ip link set lo up\n")
-
-
+@in_own_network(before=fetch_s3_server)
 class TotalLoss(Site):
     count = 10
 

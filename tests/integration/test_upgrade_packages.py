@@ -8,13 +8,13 @@ import unittest
 
 import releases
 from cluster import BIN, ROOT, wait_until
-from machines import why_impossible
-from own_network import outside, run_inside
 from packages import make_packages
 from pages import commands_of
 from releases import LAST, call
 from sites import PAGE, Site
 
+TOO_OLD = "0.1.0-3"
+NO_HISTORY = releases.why_impossible(TOO_OLD)
 URL = "http://127.0.0.1:8080/v1/kv/default"
 # A line for each write: its key, and the status; 000 if no proxy answered.
 WRITER = f"""systemd-run --unit writer sh -c 'n=0; while n=$$((n + 1)); do
@@ -24,15 +24,7 @@ WRITER = f"""systemd-run --unit writer sh -c 'n=0; while n=$$((n + 1)); do
 done >/root/written'"""
 
 
-@outside
-class Outside(unittest.TestCase):
-    def test_in_a_network_of_their_own(self):
-        why = why_impossible() or releases.why_impossible(FullStop.former)
-        if why:
-            self.skipTest(why)
-        run_inside(self, __file__, "ip link set lo up\n")
-
-
+@unittest.skipIf(NO_HISTORY, NO_HISTORY)
 class Upgrade(Site):
     former = LAST
 
@@ -89,7 +81,7 @@ class Upgrade(Site):
 class FullStop(Upgrade):
     """These packages are too old for a live upgrade, and use the system's libraries."""
 
-    former = "0.1.0-3"
+    former = TOO_OLD
 
     def test_every_command(self):
         install = self.install_former_release().splitlines()[0]

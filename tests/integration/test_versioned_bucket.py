@@ -16,25 +16,19 @@ from unittest import mock
 import destinations
 from cluster import ROOT, Cluster, die_with_parent, wait_until
 from command import run_command
-from own_network import inside, outside, run_inside
+from own_network import LOOPBACK, in_own_network
 from pages import block
 
 KEYS = {"admin": ["Admin"],
         "offsite": [f"{action}:backups" for action in ("Read", "Write", "List")]}
 
 
-@outside
-class Outside(unittest.TestCase):
-    def test_in_a_network_of_its_own(self) -> None:
-        destinations.fetch(destinations.SEAWEED_RELEASE)
-        run_inside(self, __file__, "ip link set lo up; unset AWS_CA_BUNDLE\n")
-
-
 def rclone(*words: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(["rclone", *words], capture_output=True, text=True, check=False)
 
 
-@inside
+@in_own_network(LOOPBACK + "unset AWS_CA_BUNDLE\n",
+                lambda: destinations.fetch(destinations.SEAWEED_RELEASE))
 class Versioned(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
