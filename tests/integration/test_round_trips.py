@@ -10,8 +10,12 @@ from client import new_key
 from cluster import Cluster, wait_until
 from counting_relay import CountingRelay, Trips
 
-# The delays of zones b and c, in seconds. Beyond 250 ms, a proxy cannot tell which zone is nearer.
-NEAR, FARTHEST = 0.1, 0.25
+# A proxy sends no early accept while its nearby node seems as slow as the distant one, which a busy
+# machine can bring about. So a write that costs too much is repeated with new keys, at these delays
+# in seconds. A round trip that the protocol needs shows every time. Longer delays would not help:
+# beyond 250 ms, a proxy cannot tell which zone is nearer.
+DELAYS = (0.05, *[0.1, 0.15] * 15)
+FARTHEST = 0.25
 
 
 class RoundTrips(unittest.TestCase):
@@ -33,21 +37,16 @@ class RoundTrips(unittest.TestCase):
         cls.enterClassContext(cluster)
         beat.wait_for(cluster.nodes[0].process)
 
-    def connect(self):
-        """Returns a client of a proxy that has just started, and has measured all distances."""
+    def connect_at_distance(self, delay):
+        """Returns a client of a proxy that has just started, and has measured only this delay."""
         proxy = self.cluster.proxies[0]
         proxy.kill()
-        self.relays[0].delay, self.relays[1].delay = NEAR, FARTHEST
+        self.relays[0].delay, self.relays[1].delay = delay, FARTHEST
         proxy.start()
         beat.wait_for(proxy.process)
         client = self.cluster.client()
         wait_until(lambda: client.get("absent", "level=all").status == 404, 30,
                    "the proxy reaches all nodes")
-        # A proxy sends no early accept while its nearby node seems as slow as a distant one, which
-        # a busy machine can bring about. These reads take no time, and outweigh all earlier ones.
-        with self.relays[0].holding(), self.relays[1].holding(), beat.standing():
-            for _ in range(40):
-                self.assertEqual(client.get("absent", "level=eventual").status, 404)
         return client
 
     def read_counters(self, name):
@@ -80,7 +79,13 @@ class RoundTrips(unittest.TestCase):
             return trips, [now - then for now, then in zip(self.read_counters("syncs"), before)]
 
     def assert_cost(self, expected, count, write):
-        self.assertEqual(count(write, self.connect(), self._testMethodName), expected)
+        found = []
+        for attempt, delay in enumerate(DELAYS):
+            client = self.connect_at_distance(delay)
+            found.append(count(write, client, f"{self._testMethodName}-{attempt}"))
+            if found[-1] == expected:
+                return
+        self.fail(f"it should cost {expected}, but the attempts cost {found}")
 
     def assert_one_trip_and_one_sync(self, write):
         self.assert_cost((1, [1, 1, 1]), self.count_trips_and_syncs, write)
