@@ -8,6 +8,7 @@ import pathlib
 import socket
 import struct
 import tempfile
+import time
 import unittest
 
 import beat
@@ -80,6 +81,23 @@ class Neighbours(unittest.TestCase):
                        "most of them wait")
             self.assertLess(self.proxy.memory() - before, 70 * MIB)
             self.proxy.kill()
+
+    def test_slow_uploads_are_not_refused_after_a_burst_is_over(self):
+        self.start(disk_mb_per_s=50)
+        in_threads(lambda number: self.assertEqual(
+            self.cluster.client(namespace="feed").put(f"k{number}", bytes(MIB)).status, 204), 40)
+        self.assertGreater(self.proxy.metric("quo_http_queued_total"), 0)
+        time.sleep(0.2)
+        with beat.standing():
+            links = [self.enterContext(socket.create_connection(
+                ("127.0.0.1", self.proxy.http_port), 60)) for _ in range(100)]
+            for link in links:
+                link.sendall(b"PUT /v1/kv/feed/k?timeout=1s&level=eventual HTTP/1.1\r\nHost: x\r\n"
+                             b"Content-Length: 140000\r\n\r\n")
+        time.sleep(1)
+        for link in links:
+            link.sendall(bytes(140000))
+            self.assertEqual(link.recv(12), b"HTTP/1.1 204")
 
 
 if __name__ == "__main__":

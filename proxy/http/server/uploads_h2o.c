@@ -11,7 +11,7 @@
 #define TURN_US 10000u
 /* Bodies take turns for this long after one was in the queue. At other times they begin no
  * faster than a loop can pass them on, so that a crowd of slow senders hardly waits. */
-#define CROWDED_US 1000000u
+#define CROWDED_US 100000u
 #define BYTES_PER_US 1024u
 
 static struct quo_upload_lane *lane_of(const struct quo_upload *upload)
