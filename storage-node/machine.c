@@ -1,6 +1,7 @@
 #include "storage-node/machine.h"
 
 #include "quorate/base.h"
+#include "storage-node/engine/engine.h"
 
 #define MIB (UINT64_C(1) << 20)
 /* A node needs this much memory with its smallest caches. The caches get a quarter of any memory
@@ -10,14 +11,10 @@
 #define RECORD_CACHE_SHARE 6u
 #define BLOCK_CACHE_SHARE 12u
 
-/* A larger write buffer saves compactions, but a start after a crash has more to replay. It also
- * needs a larger reserve on the disk, so it grows only where that takes little of the free space.
- */
+/* A larger write buffer saves compactions, but a start after a crash has more to replay. */
 #define BUFFER_LEAST (64 * MIB)
 #define BUFFER_MOST (256 * MIB)
 #define BUFFER_SHARE 16u
-#define BUFFER_DISK_SHARE 64u
-#define BUFFERS_IN_RESERVE 2u
 
 #define READERS_LEAST 4u
 #define READERS_MOST 32u
@@ -29,15 +26,6 @@ static uint64_t setting_or_default(uint64_t setting, uint64_t fitting)
     return setting != QUO_CONFIG_AUTO ? setting : fitting;
 }
 
-static uint64_t choose_write_buffer(uint64_t spare_memory, uint64_t disk_free, uint64_t reserve)
-{
-    const uint64_t by_memory = QUO_MIN(BUFFER_LEAST + spare_memory / BUFFER_SHARE, BUFFER_MOST);
-    const uint64_t by_disk =
-        reserve == QUO_CONFIG_AUTO ? disk_free / BUFFER_DISK_SHARE : reserve / BUFFERS_IN_RESERVE;
-
-    return QUO_MAX(QUO_MIN(by_memory, by_disk), BUFFER_LEAST) / MIB * MIB;
-}
-
 struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine, uint64_t disk_free,
                                                const struct quo_node_settings *settings)
 {
@@ -45,11 +33,9 @@ struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine, uint6
     const uint64_t spare = memory - QUO_MIN(memory, MEMORY_LEAST);
     const uint32_t readers = QUO_MAX(machine.cores, READERS_LEAST);
     const uint32_t compactions = QUO_MAX(machine.cores / CORES_PER_COMPACTION, 1u);
-    /* A buffer that the operator has chosen leaves the reserve alone, as in earlier releases. */
-    const uint64_t buffer =
-        settings->write_buffer_bytes == QUO_CONFIG_AUTO
-            ? choose_write_buffer(spare, disk_free, settings->disk_reserve_bytes)
-            : BUFFER_LEAST;
+    const bool may_buffer_grow =
+        settings->write_buffer_bytes == QUO_CONFIG_AUTO &&
+        disk_free >= settings->disk_reserve_bytes + QUO_ENGINE_EXTRA_BUFFER_DISK_BYTES;
 
     return (struct quo_node_sizes){
         .memory_bytes = memory,
@@ -57,10 +43,9 @@ struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine, uint6
                                                  CACHE_LEAST + spare / RECORD_CACHE_SHARE),
         .cache_bytes =
             setting_or_default(settings->cache_bytes, CACHE_LEAST + spare / BLOCK_CACHE_SHARE),
-        .write_buffer_bytes = setting_or_default(settings->write_buffer_bytes, buffer),
-        .disk_reserve_bytes =
-            setting_or_default(settings->disk_reserve_bytes, BUFFERS_IN_RESERVE * buffer),
-        .extra_buffer_bytes = buffer - BUFFER_LEAST,
+        .base_buffer_bytes = setting_or_default(settings->write_buffer_bytes, BUFFER_LEAST),
+        .extra_buffer_bytes =
+            may_buffer_grow ? QUO_MIN(spare / BUFFER_SHARE, BUFFER_MOST - BUFFER_LEAST) : 0,
         .reader_threads =
             (uint32_t)setting_or_default(settings->reader_threads, QUO_MIN(readers, READERS_MOST)),
         .compaction_threads = (uint32_t)setting_or_default(settings->compaction_threads,

@@ -10,8 +10,8 @@
 
 /* The settings of these names, with a number in place of each "auto". */
 struct quo_node_sizes {
-    uint64_t memory_bytes, record_cache_bytes, cache_bytes, write_buffer_bytes, disk_reserve_bytes;
-    uint64_t extra_buffer_bytes; /* what "auto" has added to the smallest write buffer */
+    uint64_t memory_bytes, record_cache_bytes, cache_bytes;
+    uint64_t base_buffer_bytes, extra_buffer_bytes; /* Together they are write_buffer_bytes. */
     uint32_t reader_threads, compaction_threads;
 };
 

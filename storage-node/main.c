@@ -519,13 +519,12 @@ static void tell_changes(void)
         quo_log(QUO_LOG_INFO, "node.started",
                 "name=%s replica=%016" PRIx64 " host=%s port=%u epoch=%u engine=%s release=%s "
                 "build=%s memory_bytes=%" PRIu64 " record_cache_bytes=%" PRIu64
-                " cache_bytes=%" PRIu64 " write_buffer_bytes=%" PRIu64
-                " disk_reserve_bytes=%" PRIu64,
+                " cache_bytes=%" PRIu64 " write_buffer_bytes=%" PRIu64,
                 node.info.name, node.identity.replica,
                 quo_log_quote(quo_slice_of(node.info.host), host, sizeof host), (unsigned)node.port,
                 (unsigned)node.map->epoch, settings->engine, QUO_RELEASE, QUO_BUILD,
                 node.sizes.memory_bytes, node.sizes.record_cache_bytes, node.sizes.cache_bytes,
-                node.sizes.write_buffer_bytes, node.sizes.disk_reserve_bytes);
+                node.sizes.base_buffer_bytes + node.sizes.extra_buffer_bytes);
         if (node.waits)
             quo_log(QUO_LOG_INFO, "node.waits", "why=\"%s\"",
                     node.was_removed

@@ -6,10 +6,12 @@
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define READERS_WAIT_MS 60000
 #define LOCK_AGAIN_MS 50
+#define ZFS_MAGIC 0x2fc12fc1
 
 /* A start must not fail because `--check` happens to read the store. A shared lock is granted
  * exactly if no other node holds the store. Returns false with errno. */
@@ -78,4 +80,18 @@ enum quo_status quo_directory_lock_shared(const char *path, int *ret_directory, 
         return QUO_BUSY;
     snprintf(why, why_size, "cannot use %s: %s", path, strerror(errno));
     return QUO_IO_ERROR;
+}
+
+/* ZFS accepts the call but ignores it. RocksDB makes the same two checks. */
+bool quo_directory_can_sync_ranges(const char *path)
+{
+    const int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct statfs disk;
+
+    if (directory < 0)
+        return false;
+    const bool can = (fstatfs(directory, &disk) != 0 || disk.f_type != ZFS_MAGIC) &&
+                     (sync_file_range(directory, 0, 0, 0) == 0 || errno != ENOSYS);
+    close(directory);
+    return can;
 }

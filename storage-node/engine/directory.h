@@ -20,4 +20,7 @@ enum quo_status quo_directory_lock_shared(const char *path, int *ret_directory, 
 /* Makes a newly created directory survive a crash. Returns false with errno. */
 bool quo_directory_sync_parent(int directory);
 
+/* Returns whether RocksDB can use sync_file_range() for the files in this directory. */
+bool quo_directory_can_sync_ranges(const char *path);
+
 #endif

@@ -2,6 +2,10 @@
  * opened before requests need them. */
 #include "tests/conformance/bare_database.h"
 
+#include <errno.h>
+#include <glob.h>
+#include <sys/syscall.h>
+
 #include "storage-node/engine/rocksdb/preload_rocksdb.h"
 #include "storage-node/engine/rocksdb/state_rocksdb.h"
 
@@ -30,7 +34,7 @@ TEST(rocksdb_is_held_to_the_memory_files_and_threads_that_were_set)
     }
 }
 
-TEST(the_extra_write_buffer_serves_small_records_and_needs_more_room_to_compact)
+TEST(the_extra_write_buffer_serves_small_records_only)
 {
     database = (struct quo_database){0};
     wanted = (struct quo_engine_options){
@@ -41,9 +45,56 @@ TEST(the_extra_write_buffer_serves_small_records_and_needs_more_room_to_compact)
     assert_int_equal(
         rocksdb_options_get_write_buffer_size(database.family_options[QUO_FAMILY_LARGE]), 32 * MIB);
     assert_int_equal(rocksdb_options_get_db_write_buffer_size(database.options), 256 * MIB);
-    assert_int_equal(rocksdb_options_get_max_total_wal_size(database.options), 320 * MIB);
-    assert_int_equal(database.backlog_bytes_max, 40 * (128 * MIB));
+    assert_int_equal(rocksdb_options_get_max_total_wal_size(database.options), 128 * MIB);
     quo_database_free(&database);
+}
+
+TEST(the_extra_write_buffer_is_flushed_early_for_many_records_if_the_table_fits)
+{
+    struct quo_write_buffer buffer = {.base_bytes = UINT64_C(256) * 10, .has_extra = true};
+    rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
+    char *message = NULL;
+
+    database_setup();
+    for (uint32_t i = 0; i < 10; i++) {
+        assert_false(quo_write_buffer_check(&buffer, &database, disk_free, disk_free));
+        rocksdb_put_cf(database.db, options, database.families[QUO_FAMILY_DATA],
+                       (const char *)key_of(i).data, key_of(i).len, "", 0, &message);
+        assert_null(message);
+    }
+    assert_false(quo_write_buffer_check(&buffer, &database, 0, 1));
+    assert_true(quo_write_buffer_check(&buffer, &database, disk_free, disk_free));
+    quo_write_buffer_flush_if_due(&buffer, &database);
+    assert_false(quo_write_buffer_check(&buffer, &database, disk_free, disk_free));
+    rocksdb_writeoptions_destroy(options);
+    database_teardown();
+}
+
+static bool lacks_sync_ranges;
+
+int sync_file_range(int fd, off64_t at, off64_t len, unsigned flags)
+{
+    errno = ENOSYS;
+    return lacks_sync_ranges ? -1 : (int)syscall(SYS_sync_file_range, fd, at, len, flags);
+}
+
+TEST(tables_wait_for_each_piece_only_where_that_needs_no_sync)
+{
+    for (int lacks = 1; lacks >= 0; lacks--) {
+        char pattern[sizeof folder.root + 16], options[1 << 16] = "";
+        glob_t found;
+
+        lacks_sync_ranges = lacks;
+        database_setup();
+        snprintf(pattern, sizeof pattern, "%s/OPTIONS-*", folder.root);
+        assert_int_equal(glob(pattern, 0, NULL, &found), 0);
+        const int fd = open(found.gl_pathv[0], O_RDONLY | O_CLOEXEC);
+        assert_true(read(fd, options, sizeof options - 1) > 0);
+        assert_int_equal(strstr(options, "strict_bytes_per_sync=true") == NULL, lacks);
+        close(fd);
+        globfree(&found);
+        database_teardown();
+    }
 }
 
 TEST(a_table_that_a_start_leaves_closed_is_preloaded_unless_the_store_is_closing)

@@ -4,6 +4,7 @@
 import json
 import os
 import shutil
+import subprocess
 import unittest
 
 from client import new_key
@@ -66,6 +67,27 @@ class Inside(unittest.TestCase):
             self.cluster.quorate("del", "--prefix", "default/photo-")
             wait_until(lambda: self.client.put("more", b"1", "level=all").status == 204, 60,
                        "the space is back")
+
+    def test_a_large_write_buffer_is_given_up_when_the_disk_fills(self):
+        def resize_disk(size):
+            subprocess.run(["mount", "-o", f"remount,size={size}", os.environ["folder"]],
+                           check=True)
+
+        resize_disk("20g")
+        with Cluster(nodes=1, environment={"QUORATE_NODE_MEMORY_BYTES": str(4 << 30)}) as cluster:
+            self.client, node = cluster.client(), cluster.nodes[0]
+            wait_until(lambda: f"write_buffer_bytes={256 * MIB}" in node.log(), 10, "its log line")
+            for _ in range(48):
+                self.succeed("POST", "/v1/batch", "\n".join(json.dumps({
+                    "op": "put", "ns": "cache", "key": f"k{key}", "value": "v" * (MIB // 40)
+                }) for key in range(40)), {"Content-Type": "application/x-ndjson"})
+            logs = list(node.data.glob("store/*.log"))
+            self.assertGreater(sum(log.stat().st_size for log in logs), 48 * MIB)
+            # RocksDB has allocated 141 MiB for that log, so less than the reserve is free.
+            resize_disk("260m")
+            wait_until(lambda: self.client.put("more", b"1").status == 204
+                       and not any(log.exists() for log in logs), 30,
+                       "the log's space is back, and writes are taken")
 
 
 if __name__ == "__main__":

@@ -49,11 +49,9 @@ class Settings(ClusterTest):
         node.terminate()
         node.environment = {"QUORATE_NODE_MEMORY_BYTES": str(2 << 30),
                             "QUORATE_NODE_RECORD_CACHE_BYTES": "auto",
-                            "QUORATE_NODE_CACHE_BYTES": "5000000",
-                            "QUORATE_NODE_DISK_RESERVE_BYTES": str(1 << 30)}
+                            "QUORATE_NODE_CACHE_BYTES": "5000000"}
         node.start()
-        sizes = (f"memory_bytes={2 << 30} record_cache_bytes={320 << 20} cache_bytes=5000000 "
-                 f"write_buffer_bytes={160 << 20} disk_reserve_bytes={1 << 30}")
+        sizes = f"memory_bytes={2 << 30} record_cache_bytes={320 << 20} cache_bytes=5000000"
         wait_until(lambda: sizes in node.log(), 10, sizes)
         node.terminate()
         node.environment = {}

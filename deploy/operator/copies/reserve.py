@@ -3,26 +3,24 @@ import contextlib
 import os
 import pathlib
 import shutil
-from typing import Dict, Optional
+from typing import Dict
 
 from cluster.client import Failure
 from joining import own_settings
 from joining.places import DATA, ETC, volume
 from terminal.formats import size
 
-# A node's automatic disk_reserve_bytes lies between these, and otherwise takes at most this share
-# of its disk (storage-node/machine.c).
-RESERVE_LEAST, RESERVE_MOST, RESERVE_SHARE = 128 << 20, 512 << 20, 32
+RESERVE_BYTES = 128 << 20  # This is the default of a node's disk_reserve_bytes.
 COMPACTION_BYTES_MAX = 2 << 30
 LOWER_KEEP = "lower --keep (with --copy-keep, a destination keeps its history)"
 
 
-def _find_nodes() -> Dict[pathlib.Path, Optional[int]]:
-    """Returns the reserve of each data directory that this machine may have, if it is set."""
-    def reserve(settings: Dict[str, str]) -> Optional[int]:
+def _find_nodes() -> Dict[pathlib.Path, int]:
+    """Returns the reserve of each data directory that this machine may have."""
+    def reserve(settings: Dict[str, str]) -> int:
         text = os.environ.get("QUORATE_NODE_DISK_RESERVE_BYTES") or \
             settings.get("disk_reserve_bytes", "").rstrip("L")
-        return int(text) if text.isdecimal() else None
+        return int(text) if text.isdecimal() else RESERVE_BYTES
 
     nodes = {pathlib.Path(os.environ.get("QUORATE_NODE_DATA") or volume() / "node"): reserve({})}
     for path in ETC.glob("node*.conf"):
@@ -30,13 +28,6 @@ def _find_nodes() -> Dict[pathlib.Path, Optional[int]]:
             settings = own_settings.parse(path.read_text(errors="surrogateescape"))
             nodes[pathlib.Path(settings.get("data") or DATA)] = reserve(settings)
     return nodes
-
-
-def _reserve_and_margin(data: pathlib.Path, setting: Optional[int]) -> int:
-    if setting is not None:
-        return 2 * setting
-    largest = shutil.disk_usage(data).total // RESERVE_SHARE
-    return max(RESERVE_LEAST, min(largest, RESERVE_MOST)) + RESERVE_LEAST
 
 
 def _compaction_bytes(data: pathlib.Path) -> int:
@@ -50,8 +41,8 @@ def _compaction_bytes(data: pathlib.Path) -> int:
 
 
 class Reserve:
-    """A node refuses writes below its reserve plus the room for a compaction. A copy leaves a
-    margin above that, so that clients can go on writing."""
+    """A node refuses writes below its reserve plus the room for a compaction. A copy leaves one
+    more reserve, so that clients can go on writing."""
 
     def __init__(self, folder: pathlib.Path,
                  remedy: str = f"mount another disk there, free some space, or {LOWER_KEEP}"
@@ -60,7 +51,7 @@ class Reserve:
         for data, reserve in _find_nodes().items():
             with contextlib.suppress(OSError):
                 if data.stat().st_dev == folder.stat().st_dev:
-                    self._bytes += _reserve_and_margin(data, reserve) + _compaction_bytes(data)
+                    self._bytes += 2 * reserve + _compaction_bytes(data)
         if self._bytes:  # In a container, quorate run asks for more.
             self._bytes = max(self._bytes, int(os.environ.get("QUORATE_BACKUP_LEAVE_BYTES") or 0))
 

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "storage-node/engine/directory.h"
 #include "storage-node/engine/rocksdb/table_block.h"
 
 #define BLOOM_BITS_PER_KEY 10.0
@@ -16,7 +17,6 @@
 #define COMPACTION_BYTES (UINT64_C(512) << 20) /* RocksDB exceeds this by a few tables. */
 #define TABLES_SLACK_BYTES (UINT64_C(256) << 20)
 #define BACKLOG_BYTES_MAX (UINT64_C(1280) << 20) /* Then level 0 is full, and writes stall. */
-#define LEVEL_0_TABLES_MAX 40u
 
 /* The list of changes is in the default family, which stores of all releases have. */
 const char *const quo_database_family_names[QUO_DATABASE_FAMILIES] = {
@@ -28,8 +28,12 @@ const enum quo_family quo_database_record_families[3] = {QUO_FAMILY_DATA, QUO_FA
                                                          QUO_FAMILY_ORDER};
 /* Each family's memtable may fill the write buffer's size divided by this number. */
 static const unsigned family_share[QUO_DATABASE_FAMILIES] = {
-    [QUO_FAMILY_DATA] = 2,  [QUO_FAMILY_PROMISE] = 8,  [QUO_FAMILY_HINTS] = 8,
-    [QUO_FAMILY_META] = 8,  [QUO_FAMILY_CHANGES] = 16, [QUO_FAMILY_ORDER] = 8,
+    [QUO_FAMILY_DATA] = QUO_DATA_BUFFER_SHARE,
+    [QUO_FAMILY_PROMISE] = 8,
+    [QUO_FAMILY_HINTS] = 8,
+    [QUO_FAMILY_META] = 8,
+    [QUO_FAMILY_CHANGES] = 16,
+    [QUO_FAMILY_ORDER] = 8,
     [QUO_FAMILY_LARGE] = 2,
 };
 
@@ -97,8 +101,7 @@ static void set_db_options(rocksdb_options_t *options, const struct quo_engine_o
                                           rocksdb_tolerate_corrupted_tail_records_recovery);
     rocksdb_options_set_db_write_buffer_size(options, wanted->write_buffer_bytes +
                                                           wanted->extra_buffer_bytes);
-    rocksdb_options_set_max_total_wal_size(options, 2 * wanted->write_buffer_bytes +
-                                                        wanted->extra_buffer_bytes);
+    rocksdb_options_set_max_total_wal_size(options, 2 * wanted->write_buffer_bytes);
     rocksdb_options_set_max_write_buffer_number(options, 4);
     /* There is only one writer, and hashed memtables do not support more. */
     rocksdb_options_set_allow_concurrent_memtable_write(options, 0);
@@ -199,12 +202,11 @@ enum quo_status quo_database_build_options(struct quo_database *database,
      * it once had, which happens after a block is removed (table_block.h). */
     set_option_if_known(database->options, "compaction_verify_record_count=false");
     /* Otherwise bytes_per_sync only starts the writes. A whole table then queues up in the disk,
-     * and the log's next sync waits behind it. */
-    set_option_if_known(database->options, "strict_bytes_per_sync=true");
+     * and the log's next sync waits behind it. But where the file system cannot write a part
+     * of a file, this option would cost every table hundreds of syncs. */
+    if (wanted->path != NULL && quo_directory_can_sync_ranges(wanted->path))
+        set_option_if_known(database->options, "strict_bytes_per_sync=true");
     set_db_options(database->options, wanted);
-    database->backlog_bytes_max = BACKLOG_BYTES_MAX + LEVEL_0_TABLES_MAX *
-                                                          wanted->extra_buffer_bytes /
-                                                          family_share[QUO_FAMILY_DATA];
     database->cache_bytes = wanted->block_cache_bytes;
     database->cache = make_block_cache(database->cache_bytes);
     table = make_table_options(database->cache);
@@ -292,6 +294,19 @@ void quo_database_close(struct quo_database *database)
     database->db = NULL;
 }
 
+bool quo_database_flush_all_families(const struct quo_database *database)
+{
+    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
+    char *message = NULL;
+
+    for (int i = 0; i < QUO_DATABASE_FAMILIES && message == NULL; i++)
+        rocksdb_flush_cf(database->db, options, database->families[i], &message);
+    rocksdb_flushoptions_destroy(options);
+    const bool is_flushed = message == NULL;
+    rocksdb_free(message);
+    return is_flushed;
+}
+
 void quo_database_clear_block_cache(struct quo_database *database)
 {
     rocksdb_cache_set_capacity(database->cache, 0);
@@ -349,8 +364,8 @@ uint64_t quo_database_max_compaction_bytes(const struct quo_database *database)
     const uint64_t backlog =
         quo_database_sum_property(database, "rocksdb.estimate-pending-compaction-bytes");
 
-    return QUO_MIN(tables, COMPACTION_BYTES + TABLES_SLACK_BYTES +
-                               QUO_MIN(backlog, database->backlog_bytes_max));
+    return QUO_MIN(tables,
+                   COMPACTION_BYTES + TABLES_SLACK_BYTES + QUO_MIN(backlog, BACKLOG_BYTES_MAX));
 }
 
 uint64_t quo_database_get_property(const struct quo_database *database, const char *property)

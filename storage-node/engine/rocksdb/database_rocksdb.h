@@ -26,12 +26,15 @@ static inline uint32_t quo_database_partition_of_key(struct quo_slice key)
     return quo_get_u16(bytes);
 }
 
+/* The memtable of DATA may fill the write buffer's size divided by this number. */
+#define QUO_DATA_BUFFER_SHARE 2u
+
 /* Zero-initialise. */
 struct quo_database {
     rocksdb_t *db; /* NULL while it is closed */
     rocksdb_column_family_handle_t *families[QUO_DATABASE_FAMILIES];
     rocksdb_cache_t *cache;
-    uint64_t cache_bytes, backlog_bytes_max;
+    uint64_t cache_bytes;
     rocksdb_options_t *options;
     rocksdb_options_t *family_options[QUO_DATABASE_FAMILIES];
 };
@@ -81,6 +84,9 @@ enum quo_status quo_database_open_read_only(struct quo_database *database, const
 
 /* Does nothing if it is closed. */
 void quo_database_close(struct quo_database *database);
+/* Flushes the write buffer and waits for that. RocksDB deletes a write-ahead log only when all
+ * families have flushed its contents. Returns false if it fails. */
+bool quo_database_flush_all_families(const struct quo_database *database);
 /* Empties the block cache. */
 void quo_database_clear_block_cache(struct quo_database *database);
 /* Also closes the database. */

@@ -316,20 +316,6 @@ static bool choose_family_to_compact(struct quo_reclaim *reclaim,
 
 /* Compacting */
 
-/* RocksDB deletes a write-ahead log only when all families have flushed its contents. */
-static bool flush_all_families(const struct quo_database *database)
-{
-    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
-    char *message = NULL;
-
-    for (int i = 0; i < QUO_DATABASE_FAMILIES && message == NULL; i++)
-        rocksdb_flush_cf(database->db, options, database->families[i], &message);
-    rocksdb_flushoptions_destroy(options);
-    const bool is_flushed = message == NULL;
-    rocksdb_free(message);
-    return is_flushed;
-}
-
 /* A bound without data stands for that end of the family. */
 static void compact_range(const struct quo_database *database, uint32_t family, struct quo_slice lo,
                           struct quo_slice hi)
@@ -386,7 +372,7 @@ static bool compact_and_deduct_garbage(struct quo_reclaim *reclaim,
     /* Only these amounts are subtracted: later deletes may not be in the compacted tables. */
     for (uint32_t i = span.first; is_done && i < span.end; i++)
         amounts[i - span.first] = atomic_load(&reclaim->accounts[i]);
-    is_done = is_done && (reclaim->next > 0 || flush_all_families(database));
+    is_done = is_done && (reclaim->next > 0 || quo_database_flush_all_families(database));
     if (is_done && span.first < FAMILY_ACCOUNTS) {
         run_manual_compaction(database, span.first, span);
     } else if (is_done) {

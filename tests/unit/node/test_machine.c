@@ -32,7 +32,7 @@ static int begin(void **state)
 {
     (void)state;
     settings.memory_bytes = settings.record_cache_bytes = settings.cache_bytes = QUO_CONFIG_AUTO;
-    settings.write_buffer_bytes = settings.disk_reserve_bytes = QUO_CONFIG_AUTO;
+    settings.write_buffer_bytes = QUO_CONFIG_AUTO;
     settings.reader_threads = settings.compaction_threads = QUO_CONFIG_AUTO;
     scratch_make(&scratch);
     return 0;
@@ -133,32 +133,25 @@ TEST(sizes_follow_the_machine)
     }
 }
 
-TEST(the_write_buffer_grows_only_with_memory_and_room_for_its_reserve)
+TEST(the_write_buffer_grows_with_memory_unless_it_is_set_or_the_disk_is_nearly_full)
 {
-    const uint64_t any = QUO_CONFIG_AUTO;
     const struct {
-        uint64_t memory, disk_free, set_buffer, set_reserve, buffer_mib, reserve_mib;
+        uint64_t memory, disk_free, reserve, setting, base_mib, extra_mib;
     } rows[] = {
-        {512 * MIB, 100 * GIB, any, any, 64, 128},
-        {GIB, 100 * GIB, any, any, 96, 192},
-        {128 * GIB, 100 * GIB, any, any, 256, 512},
-        {128 * GIB, 8 * GIB, any, any, 128, 256},
-        /* These nodes must keep the reserve that they had in 0.6.0. */
-        {128 * GIB, 3 * GIB, any, any, 64, 128},
-        {128 * GIB, 100 * GIB, GIB, any, 1024, 128},
-        {128 * GIB, 100 * GIB, any, 200 * MIB, 100, 200},
-        {128 * GIB, 100 * GIB, any, 0, 64, 0},
+        {512 * MIB, 100 * GIB, 0, QUO_CONFIG_AUTO, 64, 0},
+        {GIB, 100 * GIB, 0, QUO_CONFIG_AUTO, 64, 32},
+        {128 * GIB, 9 * GIB, GIB, QUO_CONFIG_AUTO, 64, 192},
+        {128 * GIB, 9 * GIB, GIB + 1, QUO_CONFIG_AUTO, 64, 0},
+        {128 * GIB, 100 * GIB, 0, GIB, 1024, 0},
     };
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        settings.write_buffer_bytes = rows[i].set_buffer;
-        settings.disk_reserve_bytes = rows[i].set_reserve;
+        settings.write_buffer_bytes = rows[i].setting;
+        settings.disk_reserve_bytes = rows[i].reserve;
         const struct quo_node_sizes sizes = quo_machine_choose_sizes(
             (struct quo_machine){rows[i].memory, 1}, rows[i].disk_free, &settings);
-        assert_int_equal(sizes.write_buffer_bytes, rows[i].buffer_mib * MIB);
-        assert_int_equal(sizes.disk_reserve_bytes, rows[i].reserve_mib * MIB);
-        assert_int_equal(sizes.extra_buffer_bytes,
-                         rows[i].set_buffer == any ? (rows[i].buffer_mib - 64) * MIB : 0);
+        assert_int_equal(sizes.base_buffer_bytes, rows[i].base_mib * MIB);
+        assert_int_equal(sizes.extra_buffer_bytes, rows[i].extra_mib * MIB);
     }
 }
 

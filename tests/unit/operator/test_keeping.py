@@ -22,7 +22,6 @@ from copies.archive import Archive, Damaged, NewArchive, pack
 from copies.files import LOCK, Claim
 from copies.history import (check_descent, has_moved, have_kept_running, is_repeat, may_hide_loss,
                             name_histories, name_installations)
-from copies.reserve import Reserve
 from copies.retention import Backup, find_unneeded
 from copies.rotation import DAY, read_duration, read_keep
 from copies.verdict import Finding, conclude
@@ -252,15 +251,6 @@ class Damage(unittest.TestCase):
             first.release()
             Claim(self.folder, "busy").release()
         self.assertEqual((first.names, os.listdir(self.folder)), ([], []))
-
-    def test_a_copy_leaves_the_largest_reserve_that_a_node_on_this_disk_can_choose(self):
-        for disk_gib, left_mib in (2, 128 + 128), (8, 256 + 128), (500, 512 + 128):
-            disk = types.SimpleNamespace(total=disk_gib << 30, free=1 << 30)
-            with mock.patch("shutil.disk_usage", return_value=disk), mock.patch(
-                    "copies.reserve._find_nodes", return_value={self.folder: None}):
-                reserve, room = Reserve(self.folder), disk.free - (left_mib << 20)
-                reserve.check(room)
-                self.assertRaisesRegex(Failure, "a node needs", reserve.check, room + 1)
 
     def test_a_file_that_is_replaced_after_its_check_is_noticed(self):
         archive = self.write("a", [b"x\n"])
