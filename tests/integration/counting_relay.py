@@ -15,6 +15,7 @@ import beat
 
 HEAD = struct.Struct(">IxB2xQ8x")  # A frame begins with its length, type and request id (rpc.h).
 REPLY = 32  # Nodes answer reads, promises and accepts with this type, but not pings.
+GAUGES = 67
 HELLO_REPLICA = slice(HEAD.size + 10, HEAD.size + 18)  # A proxy sends zeros here.
 
 
@@ -73,6 +74,8 @@ class _Link(socketserver.BaseRequestHandler):
 
     def read_replies(self) -> None:
         for frame in _read_frames(self.node):
+            if self.is_proxy and HEAD.unpack_from(frame)[1] in self.server.lost_replies:
+                continue
             delay = self.server.delay if self.is_proxy else 0
             self.replies.put((frame, os.times().elapsed + delay, time.monotonic() + delay))
         self.replies.put(None)
@@ -85,7 +88,7 @@ class _Link(socketserver.BaseRequestHandler):
             for frame, due_by_machine, due_by_test in iter(self.replies.get, None):
                 while (os.times().elapsed < due_by_machine
                        or (time.monotonic() < due_by_test and not beat.is_standing())
-                       or (self.is_proxy and (self.server.is_holding or beat.is_any_busy()))):
+                       or (self.is_proxy and beat.is_any_busy())):
                     beat.sleep_meanwhile(0.005)
                 self.server.trips.note_reply(self, frame)
                 self.request.sendall(frame)
@@ -94,7 +97,8 @@ class _Link(socketserver.BaseRequestHandler):
 
 class CountingRelay(socketserver.ThreadingTCPServer):
     """Listens at `port` for a node that listens at `node_port`. Its replies to proxies arrive
-    `delay` seconds late. Other nodes are neither delayed nor counted."""
+    `delay` seconds late, or never if their type is in `lost_replies`. Other nodes are neither
+    delayed nor counted."""
 
     allow_reuse_address = daemon_threads = True
     request_queue_size = 64
@@ -102,21 +106,12 @@ class CountingRelay(socketserver.ThreadingTCPServer):
     def __init__(self, port: int, node_port: int, trips: Trips) -> None:
         super().__init__(("127.0.0.1", port), _Link)
         self.node_port, self.trips, self.delay = node_port, trips, 0.0
-        self.is_holding = False
+        self.lost_replies: tuple[int, ...] = ()
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
     def passes(self, request: bytes) -> bool:
         """A subclass may keep requests from the node."""
         return True
-
-    @contextlib.contextmanager
-    def holding(self) -> typing.Iterator[None]:
-        """No reply reaches a proxy during this block."""
-        self.is_holding = True
-        try:
-            yield
-        finally:
-            self.is_holding = False
 
     def close(self) -> None:
         self.shutdown()

@@ -8,18 +8,16 @@ import unittest
 import beat
 from client import new_key
 from cluster import Cluster, wait_until
-from counting_relay import CountingRelay, Trips
+from counting_relay import GAUGES, REPLY, CountingRelay, Trips
 
-# A proxy sends no early accept while its nearby node seems as slow as the distant one, which a busy
-# machine can bring about. So a write that costs too much is repeated with new keys, at these delays
-# in seconds. A round trip that the protocol needs shows every time. Longer delays would not help:
-# beyond 250 ms, a proxy cannot tell which zone is nearer.
-DELAYS = (0.05, *[0.1, 0.15] * 15)
+# A proxy chooses its path by the round trips that it has measured, and counts longer ones as this
+# many seconds. So however busy the machine is, zone b seems equally far.
 FARTHEST = 0.25
 
 
 class RoundTrips(unittest.TestCase):
-    """The first proxy is in zone a. Zone c is much farther from it than zone b."""
+    """The first proxy is in zone a. Zone b is far away. Zone c does its work too, but its replies
+    never arrive, so no proxy can take it for the nearer one."""
 
     @classmethod
     def setUpClass(cls):
@@ -35,18 +33,18 @@ class RoundTrips(unittest.TestCase):
             cls.addClassCleanup(cls.relays[-1].close)
         cluster.proxies[0].environment["QUORATE_PROXY_ZONE"] = "a"
         cls.enterClassContext(cluster)
+        cls.relays[0].delay, cls.relays[1].lost_replies = FARTHEST, (REPLY, GAUGES)
         beat.wait_for(cluster.nodes[0].process)
 
-    def connect_at_distance(self, delay):
-        """Returns a client of a proxy that has just started, and has measured only this delay."""
+    def connect(self):
+        """Returns a client of a proxy that has just started, and has measured the way to zone b."""
         proxy = self.cluster.proxies[0]
         proxy.kill()
-        self.relays[0].delay, self.relays[1].delay = delay, FARTHEST
         proxy.start()
         beat.wait_for(proxy.process)
+        wait_until(lambda: proxy.metric("quo_node_up") == 3, 30, "the proxy reaches all nodes")
         client = self.cluster.client()
-        wait_until(lambda: client.get("absent", "level=all").status == 404, 30,
-                   "the proxy reaches all nodes")
+        self.assertEqual(client.get("absent").status, 404)
         return client
 
     def read_counters(self, name):
@@ -56,10 +54,8 @@ class RoundTrips(unittest.TestCase):
         """Returns when all nodes have a record of it on disk."""
         before = self.read_counters("committed")
         self.trips.reset()
-        # No quorum needs zone c, but its late replies would count for the next step of a transfer.
-        with self.relays[1].holding():
-            answer = write(client, key)
-            count = self.trips.count
+        answer = write(client, key)
+        count = self.trips.count
         self.assertIn(answer.status, (200, 201, 204), answer)
         wait_until(lambda: all(now > then for now, then
                                in zip(self.read_counters("committed"), before)),
@@ -69,8 +65,6 @@ class RoundTrips(unittest.TestCase):
     def count_trips_and_syncs(self, write, client, key):
         """Time stands, so the nodes sync nothing by themselves. After a pause, their first promise
         would need a sync of its own; a write through the other proxy spares this one that."""
-        wait_until(lambda: self.cluster.client(1).get("absent", "level=all").status == 404, 30,
-                   "the other proxy reaches all nodes")
         with beat.standing():
             self.count_trips(lambda other, name: other.put(name, b""), self.cluster.client(1),
                              f"before-{key}")
@@ -79,13 +73,7 @@ class RoundTrips(unittest.TestCase):
             return trips, [now - then for now, then in zip(self.read_counters("syncs"), before)]
 
     def assert_cost(self, expected, count, write):
-        found = []
-        for attempt, delay in enumerate(DELAYS):
-            client = self.connect_at_distance(delay)
-            found.append(count(write, client, f"{self._testMethodName}-{attempt}"))
-            if found[-1] == expected:
-                return
-        self.fail(f"it should cost {expected}, but the attempts cost {found}")
+        self.assertEqual(count(write, self.connect(), self._testMethodName), expected)
 
     def assert_one_trip_and_one_sync(self, write):
         self.assert_cost((1, [1, 1, 1]), self.count_trips_and_syncs, write)
