@@ -21,6 +21,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
@@ -126,6 +127,13 @@ ssize_t pwrite(int fd, const void *bytes, size_t len, off_t at)
 ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t at)
 {
     CALL_REAL(pwritev, parts, count, at);
+}
+
+/* A file system preallocates without touching the blocks. In memory, each page would have to be
+ * found, which stops the caller for up to 100 ms. */
+int fallocate(int fd, int mode, off_t at, off_t len)
+{
+    return mode == FALLOC_FL_KEEP_SIZE ? 0 : (int)syscall(SYS_fallocate, fd, mode, at, len);
 }
 
 /* Syncing */
