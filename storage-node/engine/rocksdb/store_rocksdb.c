@@ -210,11 +210,13 @@ static bool rocks_measure_space(struct quo_store *store, struct quo_store_space 
     space.room = space.free - QUO_MIN(space.free, s->reserve + compaction);
     space.spare = space.free - QUO_MIN(space.free, 2 * s->floor);
     atomic_store(&s->is_cramped, space.free < compaction);
-    if (may_compact(s) && (quo_write_buffer_check(&s->buffer, &s->database,
-                                                  space.free - QUO_MIN(space.free, s->reserve),
-                                                  space.free - QUO_MIN(space.free, s->floor)) ||
-                           atomic_load(&s->is_paused) != (space.free < compaction)))
-        (void)eventfd_write(s->keeper_bell, 1);
+    if (may_compact(s)) {
+        const bool is_flush_due = quo_write_buffer_check(
+            &s->buffer, &s->database, space.free - QUO_MIN(space.free, s->reserve),
+            space.free - QUO_MIN(space.free, s->floor));
+        if (is_flush_due || atomic_load(&s->is_paused) != (space.free < compaction))
+            (void)eventfd_write(s->keeper_bell, 1);
+    }
     *ret = space;
     return true;
 }
