@@ -261,7 +261,8 @@ HIDDEN_FROM_CLIENTS |= {f"audit-{name}" for name in AUDITED}
 def read_planters():
     """Returns {rule: the names under which ctest runs the programs that switch it off}."""
     found = collections.defaultdict(list)
-    for path in [*sorted(TESTS.glob("unit/**/test_*.c")), TESTS / "sim/test_schedules.c"]:
+    for path in sorted([*TESTS.glob("unit/**/test_*.c"), *TESTS.glob("conformance/test_*.c"),
+                        TESTS / "sim/test_schedules.c"]):
         name = ".".join([*path.parent.relative_to(TESTS).parts, path.stem.removeprefix("test_")])
         code = re.sub(r"/\*.*?\*/", "", path.read_text(encoding="utf-8"), flags=re.DOTALL)
         for rule in set(re.findall(r"\bQUO_MUTANT_(\w+)", code)):

@@ -4,6 +4,7 @@
 
 #include "quorate/collection.h"
 #include "quorate/record.h"
+#include "quorate/testpoints.h"
 #include "storage-node/engine/rocksdb/read_rocksdb.h"
 #include "storage-node/engine/rocksdb/scan_rocksdb.h"
 
@@ -239,6 +240,7 @@ static bool scan_stretch_of_marks(struct listing *l, struct quo_rocksdb_scan *sc
     struct quo_key_tail end;
 
     if (range->filter == NULL || range->filter->stand_in.len == 0 ||
+        QUO_MUTANT(MARKS_SPOIL_INDEX) ||
         (is_cut && !(find_end_of_stretch(scan, &end) && is_absent_from_index(l, &end))))
         return false;
     if (is_cut)
