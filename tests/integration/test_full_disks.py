@@ -83,7 +83,7 @@ class Inside(unittest.TestCase):
                 }) for key in range(40)), {"Content-Type": "application/x-ndjson"})
             logs = list(node.data.glob("store/*.log"))
             self.assertGreater(sum(log.stat().st_size for log in logs), 48 * MIB)
-            # RocksDB has allocated 141 MiB for that log, so less than the reserve is free.
+            # RocksDB has preallocated 128 MiB for that log, which leaves only about the reserve.
             resize_disk("260m")
             wait_until(lambda: self.client.put("more", b"1").status == 204
                        and not any(log.exists() for log in logs), 30,
