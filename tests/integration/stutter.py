@@ -41,11 +41,17 @@ class Stutter:
             beat.sleep_meanwhile(GAP_SECONDS)
 
     def _pause_one(self) -> None:
-        """While the test keeps a node away, a second one would make an outage of it."""
+        """While the test keeps a node away, a second one would make an outage of it. So would
+        pausing a lone node all the time, which therefore gets no more turns than one of three."""
         if beat.is_standing() or not all(node.is_running() and not node.is_paused
                                          for node in self.nodes):
             return
-        process = random.choice(self.nodes).process
+        number = random.randrange(max(len(self.nodes), 3))
+        seconds = random.uniform(*PAUSE_SECONDS)
+        if number >= len(self.nodes):
+            beat.sleep_meanwhile(seconds)
+            return
+        process = self.nodes[number].process
         process.send_signal(signal.SIGSTOP)
-        beat.sleep_meanwhile(random.uniform(*PAUSE_SECONDS))
+        beat.sleep_meanwhile(seconds)
         process.send_signal(signal.SIGCONT)
