@@ -19,8 +19,8 @@ FUNCTION = re.compile(r"^(?=[a-z])[\w *]*?\b(?:quo_)?(\w+)\((?![^;{]*;)", re.MUL
 PARTICLES = {"on", "off", "up", "down", "in", "out", "over", "back", "away", "along", "again"}
 NO_VERBS = {"on", "is", "was", "has"}  # on_up, is_down
 # Other programs call them by these names.
-GIVEN = {"main", "setup", "teardown", "flock", "fstatvfs", "ftruncate", "kill", "pwrite", "pwritev",
-         "rename", "renameat"}
+GIVEN = {"main", "setup", "teardown", "fallocate", "flock", "fstatvfs", "ftruncate", "kill",
+         "pwrite", "pwritev", "rename", "renameat"}
 
 
 def check(tree):

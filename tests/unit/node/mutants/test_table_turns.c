@@ -91,7 +91,7 @@ TEST(an_error_that_the_kernel_reports_once_reaches_rocksdb)
 }
 
 /* Returns whether a new file has blocks after the call. */
-static bool allocates(int mode)
+static bool allocates_blocks(int mode)
 {
     FILE *file = tmpfile();
     struct stat status;
@@ -106,11 +106,11 @@ static bool allocates(int mode)
 TEST(only_preallocation_is_left_out_and_only_while_turns_are_needed)
 {
     quo_table_turns_set_needed(false);
-    assert_true(allocates(FALLOC_FL_KEEP_SIZE));
+    assert_true(allocates_blocks(FALLOC_FL_KEEP_SIZE));
     quo_table_turns_set_needed(true);
-    assert_true(allocates(0));
-    assert_false(allocates(FALLOC_FL_KEEP_SIZE));
+    assert_true(allocates_blocks(0));
+    assert_false(allocates_blocks(FALLOC_FL_KEEP_SIZE));
     quo_mutant_planted = QUO_MUTANT_FLOOD_PREALLOCATES;
-    assert_true(allocates(FALLOC_FL_KEEP_SIZE));
+    assert_true(allocates_blocks(FALLOC_FL_KEEP_SIZE));
     quo_mutant_planted = QUO_MUTANT_NONE;
 }
