@@ -131,8 +131,14 @@ class Listing(ClusterTest):
         self.put(start + b"c", bytes(70000))
         self.put(start + b"\xff", b"\xfe")
         for more in "", "&partitions=0-1023":
-            *lines, last = self.page(self.prefixed(f"&values=lines{more}")).body.splitlines()
-            self.assertEqual(json.loads(last), {"cursor": None, "largest": 70000})
+            lines, ends = [], []
+            while not ends or ends[-1]["cursor"] is not None:  # A page may be short.
+                cursor = f"&cursor={ends[-1]['cursor']}" if ends else ""
+                page = self.page(self.prefixed(f"&values=lines{more}{cursor}")).body.splitlines()
+                lines += page[:-1]
+                ends.append(json.loads(page[-1]))
+                self.assertEqual(set(ends[-1]), {"cursor", "largest"})
+            self.assertEqual(max(end["largest"] for end in ends), 70000)
             listed = self.pages(self.prefixed(f"&values=bytes{more}"))
             self.assertEqual([json.loads(line) for line in lines if line.startswith(b'{"key"')],
                              [key for key in listed if "value" not in key])
