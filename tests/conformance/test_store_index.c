@@ -399,7 +399,7 @@ TEST(a_listing_passes_the_marks_of_the_index_in_stretches_and_misses_no_key)
     commit_and_free(batch);
     (void)list_all_pages(second, &second_len);
     assert_false(quo_slice_equal(quo_slice(name, first_len), quo_slice(second, second_len)));
-#if QUO_TESTPOINTS
+#if defined(QUO_TESTPOINTS) && QUO_TESTPOINTS
     quo_mutant_planted = QUO_MUTANT_MARKS_SPOIL_INDEX;
     assert_int_equal(list_all_pages(second, &second_len), 0);
     quo_mutant_planted = QUO_MUTANT_NONE;
