@@ -96,9 +96,10 @@ class Close(RegionsTest):
     trip_ms = 2
 
     def test_two_servers_admit_exactly_the_limit_while_a_node_is_killed(self) -> None:
-        """In each window the counts 1 to 5 appear once each, however the windows fall."""
-        ports = [self.serve(UVICORN, 0, LOGIN_WINDOW="1s"),
-                 self.serve(EXPRESS, 1, LOGIN_WINDOW="1s")]
+        """In each window the counts 1 to 5 appear once each. Requests may wait for a while after
+        the kill, so no window ends by itself: once it is full, the test gives it a short expiry."""
+        ports = [self.serve(UVICORN, 0, LOGIN_WINDOW="1h"),
+                 self.serve(EXPRESS, 1, LOGIN_WINDOW="1h")]
         victims = [int((self.start.folder / "build/quickstart-regions/node-3.pid").read_text())]
         admitted: list[int] = []
 
@@ -113,10 +114,17 @@ class Close(RegionsTest):
                     os.kill(victims.pop(), 9)
             return bool(answer.status == 429)
 
-        in_threads(lambda number: wait_until(
-            lambda: is_refused(ports[number % 2]) and len(admitted) >= 15, 60, "three windows"), 6)
+        def fill_window(number: int) -> None:
+            wait_until(lambda: is_refused(ports[number % 2]) and len(admitted) >= 5 * window, 60,
+                       f"window {window} is full")
+
+        counter = "/v1/kv/bank/logins%2Fada"
+        for window in 1, 2, 3:
+            in_threads(fill_window, 6)
+            self.assertEqual(sorted(admitted), sorted([1, 2, 3, 4, 5] * window))
+            self.assertIn("Quorate-Ttl", ask(self.start.port, "GET", counter).headers)
+            self.assertEqual(ask(self.start.port, "PUT", counter + "?ttl=300ms", "5").status, 204)
         self.assertEqual(victims, [])
-        self.assertEqual(sorted(admitted), sorted([1, 2, 3, 4, 5] * admitted.count(1)))
 
     def test_a_stop_ends_the_relay_and_a_start_reconnects(self) -> None:
         for words, text in (("cut b", "cut off"), ("status --regions", "region b, cut off"),
