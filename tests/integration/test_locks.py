@@ -224,6 +224,16 @@ class Locks(unittest.TestCase):
         self.assertEqual(order, list(range(len(holds))))
         wait_until(lambda: not self.traces("order"), 30, "nothing is left")
 
+    def test_dead_waiters_keep_nobody_from_a_free_lock(self) -> None:
+        """Otherwise a job that its time limit kills in the queue holds up the next, for ever."""
+        def play(hold: Any, key: str) -> None:
+            self.q.put("bank", f"{key}.lock-queue", "1", ttl=3600)
+            self.q.put("bank", f"{key}.lock-queue.1", quorate.LOCK_MARK + 32 * b"0", ttl=3600)
+            began = time.monotonic()
+            hold(self.url, key, bool, ttl=3600, wait=60)
+            self.assertLess(time.monotonic() - began, 60)
+        self.in_each(play)
+
     def test_200_waiters_of_20_clients_cost_12_requests_each(self) -> None:
         python = [self.enterContext(quorate.Quorate(self.url, timeout=LONG)) for _ in range(10)]
         node = [javascript.Client(self.node, self.url, timeout=LONG) for _ in range(10)]

@@ -1130,15 +1130,18 @@ class Lease {
             await this.#keepTicket();
             seen = await this.#lookAtLock();
         }
-        for (let left; (left = end - performance.now()) > 0; seen = await this.#lookAtLock()) {
+        for (; performance.now() < end; seen = await this.#lookAtLock()) {
             const earlier = this.#tickets(this.#ticket - LOCK_NEIGHBOURS, this.#ticket - 1);
             const awaited = [...earlier.reverse(), this.#key].find((key) => seen.has(key));
             if (!awaited)
                 return;
             if (this.#ticket)
                 await this.#keepPlace(seen);
+            // If nobody takes a free lock, the earlier waiters have died or stalled.
+            if (!seen.has(this.#key) && await this.#isGone(this.#key, null, PAUSE_MAX, end))
+                return;
             // No request notices that a key expires, so the wait ends by then.
-            if (await this.#isDeleted(awaited, Math.min(left, seen.get(awaited).ttl, this.#ttl / 3)))
+            if (await this.#isGone(awaited, '*', seen.get(awaited).ttl, end))
                 return;
         }
     }
@@ -1162,8 +1165,10 @@ class Lease {
             this.#own.set(key, etag);
     }
 
-    /* Waits for that. If the waits of other locks have all turns, it only pauses. */
-    async #isDeleted(key, time) {
+    /* Waits until the key is deleted, or without a `tag` until it is created, and returns whether
+     * it is missing then. If the waits of other locks have all turns, it only pauses. */
+    async #isGone(key, tag, longest, waitEnd) {
+        const time = Math.max(Math.min(longest, waitEnd - performance.now(), this.#ttl / 3), 1);
         const end = performance.now() + time, { turns } = this.#cluster;
         const call = this.#call('watch', Math.min(time, PAUSE_MAX), { signal: this.#stop.signal });
         try {
@@ -1173,7 +1178,7 @@ class Lease {
             call.timeout = this.#cluster.timeout;
             call.restart(wait);
             const read = aboutListed('kv', this.#namespace, key, { level: 'strong' });
-            return await this.#client.hasChanged(read, '*', wait / 1000, call)
+            return await this.#client.hasChanged(read, tag, wait / 1000, call)
                 .then(() => false, unlessNotFound(true));
         } finally {
             turns.end(call);
@@ -1708,7 +1713,7 @@ export class Quorate {
     }
 
     async #hasChanged(page, tag, wait, call) {
-        const request = { ...page, headers: { 'If-None-Match': tag }, wait };
+        const request = { ...page, headers: tag ? { 'If-None-Match': tag } : {}, wait };
         return (await this.#run(request, call)).status !== 304;
     }
 

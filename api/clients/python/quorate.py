@@ -1598,9 +1598,9 @@ class Quorate:
         call.stop, call.is_patient = _Flag(), True
         return Follower(changes(call), call.stop)
 
-    def _has_changed(self, page: _Request, tag: str, wait: float, call: _Call) -> bool:
-        return self._run(dataclasses.replace(page, headers={"If-None-Match": tag}, wait=wait),
-                         call).status != 304
+    def _has_changed(self, page: _Request, tag: Optional[str], wait: float, call: _Call) -> bool:
+        headers = {"If-None-Match": tag} if tag else {}
+        return self._run(dataclasses.replace(page, headers=headers, wait=wait), call).status != 304
 
     # Counters
 
@@ -2801,15 +2801,18 @@ class _Lease:
             self._ticket = self._send([line])[0]["document"]["value"]
             self._keep_ticket(None)
             seen = self._look_at_lock()
-        while (left := self._wait_end - time.monotonic()) > 0:
+        while time.monotonic() < self._wait_end:
             earlier = self._tickets(self._ticket - LOCK_NEIGHBOURS, self._ticket - 1)
             awaited = next((key for key in [*reversed(earlier), self._key] if key in seen), None)
             if not awaited:
                 return
             if self._ticket:
                 self._keep_place(seen)
+            # If nobody takes a free lock, the earlier waiters have died or stalled.
+            if self._key not in seen and self._is_gone(self._key, None, PAUSE_MAX):
+                return
             # No request notices that a key expires, so the wait ends by then.
-            if self._is_deleted(awaited, min(left, seen[awaited].ttl or left, self._ttl / 3)):
+            if self._is_gone(awaited, "*", seen[awaited].ttl or self._ttl):
                 return
             seen = self._look_at_lock()
 
@@ -2836,8 +2839,10 @@ class _Lease:
                                        if_match=old.etag if old else None, only_new=not old)])
         return answer.get("etag") if answer["status"] < 300 else None
 
-    def _is_deleted(self, key: bytes, seconds: float) -> bool:
-        """Waits for that. If the waits of other locks have all turns, it only pauses."""
+    def _is_gone(self, key: bytes, tag: Optional[str], seconds: float) -> bool:
+        """Waits until the key is deleted, or without a `tag` until it is created, and returns
+        whether it is missing then. If the waits of other locks have all turns, it only pauses."""
+        seconds = max(min(seconds, self._wait_end - time.monotonic(), self._ttl / 3), 0.001)
         end, call = time.monotonic() + seconds, self._call("watch", min(seconds, PAUSE_MAX))
         call.stop = self._stop
         with self._client._under_way([], call):
@@ -2846,7 +2851,7 @@ class _Lease:
             call.timeout = self._client._timeout
             call.restart(wait := min(max(end - time.monotonic(), 0.001), WAIT_SECONDS))
             try:
-                self._client._has_changed(_about("GET", "kv", self._namespace, key, "strong"), "*",
+                self._client._has_changed(_about("GET", "kv", self._namespace, key, "strong"), tag,
                                           wait, call)
             except NotFound:
                 return True
