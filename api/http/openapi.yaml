@@ -4774,6 +4774,7 @@ components:
             required: [name, kind, n, rs, ws, read, write, timeout_ms, value_max, require_idempotency_key]
             properties:
               name: {type: string}
+              id: {type: integer, description: 'A namespace that is removed and added again gets another.'}
               kind: {type: string, enum: [lww, cas, mixed, crdt]}
               partitions: {type: integer, description: 'How many its keys are spread over; for `partitions` of a listing.'}
               n: {type: integer, description: Replicas of a key.}

@@ -151,6 +151,18 @@ class Sessions(unittest.TestCase):
         with unittest.mock.patch("time.time", return_value=time.time() + 301):
             self.assertFalse(is_repeated(q, "old"))
 
+    def test_a_session_read_adds_nothing_to_a_namespace_that_was_made_anew(self) -> None:
+        self.cluster.quorate("namespace", "add", "likes", "--kind=crdt")
+        clients = self.clients("anew")
+        self.run_only(self.cluster.nodes[:1])  # so no addition is stable when it is answered
+        for prefix, q in clients.items():
+            q.add("likes", prefix, 1, **PASSIVE)
+        self.run_only(self.cluster.nodes)
+        self.cluster.quorate("namespace", "remove", "likes", "--yes")
+        self.cluster.quorate("namespace", "add", "likes", "--kind=crdt")
+        for prefix, q in clients.items():
+            self.assertEqual(q.counter("likes", prefix, **SESSION), 0)
+
     def test_a_session_read_never_stores_an_entry_again(self) -> None:
         """The copy would get another id, and would outlive the entry's deletion or expiry."""
         *others, holder = self.cluster.nodes

@@ -67,7 +67,8 @@ class Recovery(GuardedTest):
             return int(self.ask(1, "GET", "/v1/kv/prices/tea?timeout=30s", token).status)
 
         def settings() -> Any:
-            return self.ask(0, "GET", "/v1/namespaces").json["namespaces"]
+            listed = self.ask(0, "GET", "/v1/namespaces").json["namespaces"]
+            return [{**one, "id": None} for one in listed]
 
         self.quorate(*"namespace add prices --kind lww --rs 1 --ws 2 --bytes-max 1GB".split())
         self.quorate("put", "prices/tea", "3")

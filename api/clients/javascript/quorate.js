@@ -634,7 +634,7 @@ class Tokens {
  * for a bound name, the name's proofs are sent. If they succeed, the `tokens` cover it again.
  *
  * A proof has a `line` of a batch. That either reads a key and has to find its `version`, or repeats
- * a write that began at the time `began`. */
+ * an addition that began at the time `began`, in the namespace with this `identity`. */
 class SessionState {
     tokens;
     isUsers = false;
@@ -750,10 +750,13 @@ class SessionState {
             Math.min(call.timeout / 10, PAUSE_MAX));
         const due = [], namespaces = new Map(parts.flatMap((part) =>
             this.#boundNames(part).map((name) => [name, part.namespace])));
-        for (const [name, ns] of namespaces) {
-            for (const [label, proof] of [...this.#bound.get(name) ?? []])
-                if (proof && (proof.version || await this.#isRemembered(ns, proof, call)))
-                    due.push({ name, label, proof, ns });
+        const all = [...namespaces].flatMap(([name, ns]) => [...this.#bound.get(name) ?? []]
+            .map(([label, proof]) => ({ name, label, proof, ns })).filter(({ proof }) => proof));
+        if (!all.every(({ proof }) => proof.version))
+            this.#cluster.namespacesEnd = 0; // a namespace may have been replaced
+        for (const one of all) {
+            if (one.proof.version || await this.#isRemembered(one.ns, one.proof, call))
+                due.push(one);
         }
         for (let start = 0; start < due.length; start += BATCH_LINES) {
             const some = due.slice(start, start + BATCH_LINES);
@@ -782,9 +785,9 @@ class SessionState {
     /* Returns whether the write is sure to count only once if it is repeated now. Unlike the
      * monotonic clock, the time of day goes on while a machine sleeps. */
     async #isRemembered(namespace, proof, call) {
-        const seconds = (await this.#client.namespace(namespace, call)).idempotency_retention ?? 0;
-        const age = Date.now() - proof.began;
-        return age >= 0 && age < Math.min(1000 * seconds / 2, REPEAT_TIME);
+        const known = await this.#client.namespace(namespace, call), age = Date.now() - proof.began;
+        return known.identity === proof.identity && age >= 0 &&
+            age < Math.min(1000 * (known.idempotency_retention ?? 0) / 2, REPEAT_TIME);
     }
 
     #free(name, label, proof) {
@@ -798,6 +801,12 @@ class SessionState {
     }
 
     // What answers add
+
+    /* The proof of a passive addition needs the identity that its namespace had before. */
+    async prepareWrite(operation, namespace, call) {
+        if (operation === 'add' && this.isPassive)
+            await this.#client.namespace(namespace, call);
+    }
 
     learnFromAnswer(request, answer, call) {
         const token = answer.headers.get('Session-Token');
@@ -864,7 +873,8 @@ class SessionState {
             if (key) {
                 label = key;
                 proof = { line: { ...line, 'idempotency-key': key },
-                    began: Date.now() - (performance.now() - call.began) };
+                    began: Date.now() - (performance.now() - call.began),
+                    identity: this.#cluster.namespaces.get(name.split('/')[0])?.identity };
             }
         } else if (ON_KEYS.includes(line.op) && receipt?.version && status < 500) {
             label = '';
@@ -1963,6 +1973,7 @@ export class Quorate {
         for (const line of lines.filter((one) => !one.isKeyGiven)) {
             const { members, hasCondition } = line;
             const needsKey = await this.#needsKey(members.op, line, hasCondition, call);
+            await this.#session.prepareWrite(members.op, line.namespace, call);
             line.isOnce = !needsKey && (members.op === 'add' || members.op === 'append');
             if (needsKey !== ('idempotency-key' in members))
                 changed.push(line);
@@ -2128,6 +2139,8 @@ export class Quorate {
             call.isOnce = !hasKey && (operation === 'add' || operation === 'append');
             if (key)
                 await this.#session.join(request.namespace, key, [request], call);
+            if (hasKey)
+                await this.#session.prepareWrite(operation, request.namespace, call);
             return this.#run(request, call);
         };
         const answer = await this.#underWay(request.lines ?? [request], call, async () => {
@@ -2196,8 +2209,9 @@ export class Quorate {
     /* Returns a namespace's settings, or {} if it does not exist or may not be read. */
     async #namespace(name, call) {
         if (performance.now() > this.#cluster.namespacesEnd || !this.#cluster.namespaces.has(name)) {
-            const answer = await this.#run({ method: 'GET', path: '/v1/namespaces' }, call);
-            this.#cluster.namespaces = new Map(jsonOf(answer).namespaces.map((one) => [one.name, one]));
+            const listed = jsonOf(await this.#run({ method: 'GET', path: '/v1/namespaces' }, call));
+            this.#cluster.namespaces = new Map(listed.namespaces.map(
+                (one) => [one.name, { ...one, identity: `${listed.cluster}/${one.id}` }]));
             this.#cluster.namespacesEnd = performance.now() + NAMESPACES_AGE;
         }
         return this.#cluster.namespaces.get(name) ?? {};

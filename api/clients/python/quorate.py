@@ -1890,6 +1890,7 @@ class Quorate:
         for line in (line for line in lines if not line.is_key_given):
             needs_key = self._needs_key(line.operation, line.namespace, line.ask,
                                         line.has_condition, call)
+            self._session.prepare_write(line.operation, line.namespace, call)
             line.is_once = not needs_key and line.operation in ("add", "append")
             if needs_key != bool(line.members.pop("idempotency-key", None)):
                 changed.append(line)
@@ -2062,6 +2063,8 @@ class Quorate:
             call.is_once = not has_key and operation in ("add", "append")
             if key:
                 self._session.join(request.namespace, key, [request], call)
+            if has_key:
+                self._session.prepare_write(operation, request.namespace, call)
             return self._run(request, call)
 
         try:
@@ -2108,8 +2111,10 @@ class Quorate:
     def _namespace(self, name: str, call: _Call) -> Dict[str, Any]:
         """Returns a namespace's settings, or {} if it does not exist or may not be read."""
         if time.monotonic() > self._cluster.namespaces_end or name not in self._cluster.namespaces:
-            answer = self._run(_Request("GET", "/v1/namespaces"), call)
-            self._cluster.namespaces = {one["name"]: one for one in answer.json()["namespaces"]}
+            listed = self._run(_Request("GET", "/v1/namespaces"), call).json()
+            self._cluster.namespaces = {
+                one["name"]: {**one, "identity": (listed.get("cluster"), one.get("id"))}
+                for one in listed["namespaces"]}
             self._cluster.namespaces_end = time.monotonic() + NAMESPACES_SECONDS
         return self._cluster.namespaces.get(name, {})
 
@@ -2285,12 +2290,14 @@ class _Tokens:
 @dataclasses.dataclass(frozen=True)
 class _Proof:
     """A line of a batch that makes a passive write known to the session. It either reads a key or
-    an entry and has to find this `version`, or repeats an addition that began at the time `began`.
-    An append is never repeated: nodes that missed it would store it anew, even once deleted."""
+    an entry and has to find this `version`, or repeats an addition that began at the time `began`,
+    in the namespace with this `identity`. An append is never repeated: nodes that missed it would
+    store it anew, even once deleted."""
 
     line: Mapping[str, Any]
     version: str = ""
     began: float = 0
+    identity: object = None
 
     def is_given_by(self, answer: Dict[str, Any]) -> bool:
         receipt = _receipt(answer.get("consistency-receipt"))
@@ -2408,8 +2415,11 @@ class _SessionState:
         seconds = min(call.timeout / 10, PAUSE_MAX, *(int(within) / 1000 for within in withins))
         due = [(name, label, proof)
                for name in {name for part in parts for name in self._bound_names(part)}
-               for label, proof in self._bound.get(name, {}).copy().items()
-               if proof and (proof.version or self._is_remembered(name, proof, call))]
+               for label, proof in self._bound.get(name, {}).copy().items() if proof]
+        if not all(proof.version for *_, proof in due):
+            self._client._cluster.namespaces_end = 0.0  # a namespace may have been replaced
+        due = [(name, label, proof) for name, label, proof in due
+               if proof.version or self._is_remembered(name, proof, call)]
         for start in range(0, len(due), BATCH_LINES):
             some, token = due[start:start + BATCH_LINES], self.tokens.at_most(1, call)
             if not token or call.left() < 4 * seconds:
@@ -2433,8 +2443,9 @@ class _SessionState:
     def _is_remembered(self, name: _Name, proof: _Proof, call: _Call) -> bool:
         """Returns whether the write is sure to count only once if it is repeated now. Unlike the
         monotonic clock, the time of day goes on while a machine sleeps."""
-        retention = self._client._namespace(name[0], call).get("idempotency_retention", 0)
-        return bool(0 <= time.time() - proof.began < min(retention / 2, REPEAT_SECONDS))
+        known = self._client._namespace(name[0], call)
+        seconds = min(known.get("idempotency_retention", 0) / 2, REPEAT_SECONDS)
+        return known.get("identity") == proof.identity and 0 <= time.time() - proof.began < seconds
 
     def _free(self, name: _Name, label: Optional[str], proof: _Proof) -> None:
         with self._client._cluster.lock:
@@ -2446,6 +2457,11 @@ class _SessionState:
                     del self._bound[name]
 
     # What answers add
+
+    def prepare_write(self, operation: str, namespace: str, call: _Call) -> None:
+        """The proof of a passive addition needs the identity that its namespace had before."""
+        if operation == "add" and self.is_passive:
+            self._client._namespace(namespace, call)
 
     def learn_from_answer(self, request: _Request, answer: _Answer, call: _Call) -> None:
         receipt, token = answer.receipt, answer.headers.get("session-token")
@@ -2510,7 +2526,8 @@ class _SessionState:
         elif operation == "add" and status == 204:
             if key:
                 began = time.time() - call.timeout + (call.end - time.monotonic())
-                label, proof = key, _Proof({**line, "idempotency-key": key}, began=began)
+                identity = self._client._cluster.namespaces.get(name[0], {}).get("identity")
+                label, proof = key, _Proof({**line, "idempotency-key": key}, "", began, identity)
         elif operation in ON_KEYS and name[1] is None and version and status < 500:
             known = self._bound.get(name, {}).get("")
             label, proof = "", _Proof({"op": "get", "if-none-match": "*"},

@@ -23,6 +23,7 @@ static void write_namespace_json(struct quo_json_writer *w, const struct quo_nam
             quo_json_raw(w, member->name, quo_slice_of(value));
     }
     quo_json_number(w, "partitions", partitions);
+    quo_json_number(w, "id", ns->id);
     quo_json_close(w);
 }
 
