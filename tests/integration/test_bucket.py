@@ -181,6 +181,16 @@ class Backups(ClusterTest):
         self.proxy = self.cluster.proxies[0]
         self.assertIn(f"{lost}, which is this one", self.quorate("verify", THERE))
 
+    def test_a_refused_restore_does_not_make_the_new_cluster_a_candidate(self) -> None:
+        self.back_up("lost")
+        new = self.enterContext(Cluster(nodes=1))
+        self.proxy, self.job[1] = new.proxies[0], self.folder / "new"
+        self.quorate(*self.job, "--keep=1d")
+        self.quorate("restore", THERE, "--into=lacking", status=1)
+        self.quorate(*self.job, "--keep=1d")
+        self.quorate("restore", THERE)
+        self.assertEqual(self.quorate("get", "default/colour"), "lost")
+
     def test_a_rehearsal_is_told_to_restore_from_the_real_destination(self) -> None:
         old, new = self.folder / "old.secret", self.folder / "new.secret"
         run_preloaded(["new", old, "one", "--backup-to", THERE])

@@ -229,5 +229,34 @@ class HalfDone(GuardedTest):
             self.quorate("del", "cache/a")
 
 
+class OtherChoices(GuardedTest):
+    """An operator restores in parts, or has begun to set up the new cluster by hand."""
+
+    def setUp(self) -> None:
+        self.begin(GuardedCluster(nodes=1))
+        self.saved, self.token = self.cluster.folder / "saved", self.cluster.folder / "token"
+        self.enterContext(mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.cluster.folder)))
+        self.token.write_text(self.quorate("token", "add", "watcher", "--watch").stdout)
+        self.quorate("token", "add", "shop", "--write=bank")
+        for key in "bank/a", "bank/b", "default/a":
+            self.quorate("put", key, "old")
+        self.quorate("backup", self.saved)
+        self.begin(GuardedCluster(nodes=1))
+
+    def test_a_token_that_was_added_by_hand_lets_no_client_in_before_the_data(self) -> None:
+        self.quorate("token", "add", "watcher", "--watch", "--token-file", self.token)
+        self.quorate("put", "default/hello", "test")
+        self.assertIn("--merge", self.quorate("restore", self.saved, "--tokens", status=1).stderr)
+        self.assertNotIn("shop", self.quorate("token", "list").stdout)
+
+    def test_each_namespace_is_restored_once(self) -> None:
+        self.quorate("restore", self.saved, "--namespace=bank", "--tokens")
+        self.quorate("restore", self.saved, "--tokens")
+        self.assertEqual(self.quorate("get", "default/a").stdout, "old")
+        self.quorate("del", "bank/b")
+        self.assertIn("bank lacks", self.quorate(
+            "restore", self.saved, "--namespace=bank", "--namespace=cache", status=1).stderr)
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -227,6 +227,9 @@ class Restore:
                          for entry, files in zip(self._entries, choice.chains)]
         self._job = (sorted((one.manifest["id"], names) for one, names in self._sources.items()),
                      args.into, sorted(set(args.prefix or [])))
+        # Each namespace has its own note, because the next run may choose other ones.
+        self._parts = {args.into or name: (one.manifest["id"], name, *self._job[1:])
+                       for one, names in self._sources.items() for name in names}
 
     def run(self) -> int:
         args, (chains, damaged, passed_over) = self._args, self._choice
@@ -235,7 +238,8 @@ class Restore:
         if args.settings:
             prepare_namespaces(find_proxy(self._connections), self._targets)
         listed = list_namespaces(self._connections)
-        evidence = self._restore_data(listed)
+        known_tokens = self._find_added_tokens()
+        evidence = self._restore_data(listed, known_tokens)
         client = find_proxy(self._connections)
         there = restore_settings(client, self._targets) if args.settings else \
             {one["name"]: one for one in listed["namespaces"]}
@@ -245,6 +249,9 @@ class Restore:
         if args.tokens:
             self._lease.extend()
             self._tokens.restore(client)
+            # These tokens must not make the next run take the other namespaces for restored.
+            if args.namespace and not known_tokens:
+                self._journal.note("added for a part", self._find_added_tokens())
         elif not (args.prefix or args.namespace):
             self._tokens.tell_missing(client)
         # Once a recovery is complete, a later restore may well mean this cluster's own backups.
@@ -266,31 +273,39 @@ class Restore:
             return []
         return self._tokens.find_known(find_proxy(self._connections))
 
-    def _restore_data(self, listed: Dict[str, Any]) -> Evidence:
-        tokens = self._find_added_tokens()
-        is_in_use = is_plain(self._args) and (
-            self._journal.has("ended", self._job) or
-            bool(tokens) and not self._journal.has("writing", self._job, tokens))
+    def _restore_data(self, listed: Dict[str, Any], tokens: List[str]) -> Evidence:
+        ended = {name for name, part in self._parts.items() if self._journal.has("ended", part)}
+        is_shown_by_tokens = bool(tokens) and not (
+            self._journal.has("writing", self._job, tokens) or
+            self._journal.has("added for a part", tokens))
+        restored = set(self._parts) if is_shown_by_tokens else ended
+        in_use = restored if is_plain(self._args) else set()
         with temporary_database() as database:
             try:
                 plan = plan_restore(self._connections, listed["namespaces"], self._choice.chains,
                                     self._args, database)
-                if is_in_use:
-                    leave_out_all(self._connections, plan)
+                used = [one for one in plan if one[0]["name"] in in_use]
+                leave_out_all(self._connections, used)
             except NotEmpty as found:
-                if not (is_in_use and self._args.tokens):
+                # A few known tokens may have been added by hand, and prove too little to let the
+                # other clients in.
+                is_complete = ended == set(self._parts) or \
+                    is_shown_by_tokens and self._tokens.are_all_among(tokens)
+                if not (in_use and is_complete and self._args.tokens):
                     raise
                 warn(str(found).partition("\n")[0])
                 return {"the data": (Finding.NOT_CHECKED, CHANGED)}
             for archive in self._sources if is_plain(self._args) else []:
                 self._journal.note("begun", archive.origin, self._args.into)
             # If emptied namespaces are filled again, what they lack meanwhile was not deleted.
-            if is_in_use and not any(present.is_all for _, _, present in plan):
-                self._journal.forget("ended", self._job)
+            if used and not any(present.is_all for _, _, present in used):
+                for name in in_use:
+                    self._journal.forget("ended", self._parts[name])
                 self._journal.note("writing", self._job, tokens)
             self._send(listed, plan)
         self._lease.extend()
-        self._journal.note("ended", self._job)
+        for part in self._parts.values():
+            self._journal.note("ended", part)
         self._journal.forget("writing", self._job, tokens)
         return {}
 

@@ -89,7 +89,10 @@ class Download:
         return list(read_shelf(self.folder / shelf)[0].values())
 
     def has_records(self, shelf: str) -> bool:
-        return any(entry["lines"] for archive in self._read(shelf) for entry in archive.namespaces)
+        """A single change without a value does not count, because even a restore that wrote nothing
+        leaves a deletion in the next increment (lease.py)."""
+        return any(entry["lines"] and (entry.get("changes") != 1 or entry["largest_value"])
+                   for archive in self._read(shelf) for entry in archive.namespaces)
 
     def _is_of_all(self, shelf: str) -> bool:
         return any(one.manifest.get("job", {}).get("namespaces") == [] for one in self._read(shelf))

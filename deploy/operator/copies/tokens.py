@@ -80,6 +80,9 @@ class SavedTokens:
         known = {one["sha256"] for one in ask_for_tokens(client)["tokens"]}
         return sorted(known.intersection(one["sha256"] for one in self._tokens))
 
+    def are_all_among(self, hashes: List[str]) -> bool:
+        return all(one["sha256"] in hashes for one in self._tokens)
+
     def tell_missing(self, client: Client) -> None:
         with contextlib.suppress(Failure):  # Without the right grant, there is no telling.
             known = {one["sha256"] for one in client.get(TOKENS)["tokens"]}
