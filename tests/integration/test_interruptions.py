@@ -249,7 +249,14 @@ class OtherChoices(GuardedTest):
         self.assertIn("--merge", self.quorate("restore", self.saved, "--tokens", status=1).stderr)
         self.assertNotIn("shop", self.quorate("token", "list").stdout)
 
+    def test_the_tokens_of_a_prefix_protect_its_deletes(self) -> None:
+        self.quorate("restore", self.saved, "--namespace=bank", "--prefix=a", "--tokens")
+        self.quorate("put", "bank/b", "old")
+        self.quorate("del", "bank/a")
+        self.assertIn("lacks", self.quorate("restore", self.saved, "--tokens", status=3).stderr)
+
     def test_each_namespace_is_restored_once(self) -> None:
+        self.quorate("token", "add", "watcher", "--watch", "--token-file", self.token)
         self.quorate("restore", self.saved, "--namespace=bank", "--tokens")
         self.quorate("restore", self.saved, "--tokens")
         self.assertEqual(self.quorate("get", "default/a").stdout, "old")

@@ -250,7 +250,7 @@ class Restore:
             self._lease.extend()
             self._tokens.restore(client)
             # These tokens must not make the next run take the other namespaces for restored.
-            if args.namespace and not known_tokens:
+            if args.namespace and not args.prefix and not self._tokens.are_all_among(known_tokens):
                 self._journal.note("added for a part", self._find_added_tokens())
         elif not (args.prefix or args.namespace):
             self._tokens.tell_missing(client)

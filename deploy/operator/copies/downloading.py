@@ -89,9 +89,12 @@ class Download:
         return list(read_shelf(self.folder / shelf)[0].values())
 
     def has_records(self, shelf: str) -> bool:
-        """A single change without a value does not count, because even a restore that wrote nothing
-        leaves a deletion in the next increment (lease.py)."""
-        return any(entry["lines"] and (entry.get("changes") != 1 or entry["largest_value"])
+        def is_only_a_lease(entry: Document) -> bool:
+            """Even a restore that wrote nothing leaves a deletion in the next increment."""
+            return entry["kind"] in ("cas", "mixed") and entry.get("changes") == 1 and \
+                not entry["largest_value"]
+
+        return any(entry["lines"] and not is_only_a_lease(entry)
                    for archive in self._read(shelf) for entry in archive.namespaces)
 
     def _is_of_all(self, shelf: str) -> bool:
