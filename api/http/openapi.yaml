@@ -4383,6 +4383,7 @@ components:
         | `bound` | level `bounded`: milliseconds before the request came at which the value read was provably not behind |
         | `repaired` | a read had to write back what a quorum did not hold |
         | `snapshot` | the id of the snapshot that was read; absent otherwise |
+        | `namespace` | of a write with `Prefer: session=passive`: the `id` of its namespace; absent otherwise |
         | `epoch` | of the cluster map's entry for the partition |
         | `replicas` | the names of the nodes that answered |
         | `zones` | the zones that these nodes are in, each once; absent when nodes have no zones |

@@ -136,6 +136,7 @@ export class Receipt {
     readonly replicas: readonly string[];
     readonly zones: readonly string[];
     readonly snapshot: string | null;
+    readonly namespace: number | null;
 }
 
 export class Value {

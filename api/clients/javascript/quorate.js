@@ -137,7 +137,7 @@ export class Receipt {
     level = null; asked = null; n = 0; r = null; w = null; dw = null; replies = 0; acks = 0;
     disk = 0; rtt = 0; hedges = 0; hints = 0; epoch = 0; version = null; bound = null;
     stable = false; repaired = false; superseded = false; sloppy = false; replicas = []; zones = [];
-    snapshot = null;
+    snapshot = null; namespace = null;
 
     get fellBack() {
         return this.level !== null && LEVELS.indexOf(this.level) < LEVELS.indexOf(this.asked);
@@ -634,7 +634,7 @@ class Tokens {
  * for a bound name, the name's proofs are sent. If they succeed, the `tokens` cover it again.
  *
  * A proof has a `line` of a batch. That either reads a key and has to find its `version`, or repeats
- * an addition that began at the time `began`, in the namespace with this `identity`. */
+ * an addition that began at the time `began`, in the `namespace` with this id. */
 class SessionState {
     tokens;
     isUsers = false;
@@ -786,7 +786,7 @@ class SessionState {
      * monotonic clock, the time of day goes on while a machine sleeps. */
     async #isRemembered(namespace, proof, call) {
         const known = await this.#client.namespace(namespace, call), age = Date.now() - proof.began;
-        return known.identity === proof.identity && age >= 0 &&
+        return known.id === proof.namespace && age >= 0 &&
             age < Math.min(1000 * (known.idempotency_retention ?? 0) / 2, REPEAT_TIME);
     }
 
@@ -801,12 +801,6 @@ class SessionState {
     }
 
     // What answers add
-
-    /* The proof of a passive addition needs the identity that its namespace had before. */
-    async prepareWrite(operation, namespace, call) {
-        if (operation === 'add' && this.isPassive)
-            await this.#client.namespace(namespace, call);
-    }
 
     learnFromAnswer(request, answer, call) {
         const token = answer.headers.get('Session-Token');
@@ -870,11 +864,10 @@ class SessionState {
             proof = { line: { op: 'entry', id: label, 'if-none-match': '*' },
                 version: receipt.version };
         } else if (line.op === 'add' && status === 204) {
-            if (key) {
+            if (key && receipt?.namespace) {
                 label = key;
-                proof = { line: { ...line, 'idempotency-key': key },
-                    began: Date.now() - (performance.now() - call.began),
-                    identity: this.#cluster.namespaces.get(name.split('/')[0])?.identity };
+                proof = { line: { ...line, 'idempotency-key': key }, namespace: receipt.namespace,
+                    began: Date.now() - (performance.now() - call.began) };
             }
         } else if (ON_KEYS.includes(line.op) && receipt?.version && status < 500) {
             label = '';
@@ -1140,18 +1133,21 @@ class Lease {
             await this.#keepTicket();
             seen = await this.#lookAtLock();
         }
-        for (; performance.now() < end; seen = await this.#lookAtLock()) {
+        for (let wasFree = false; performance.now() < end; seen = await this.#lookAtLock()) {
             const earlier = this.#tickets(this.#ticket - LOCK_NEIGHBOURS, this.#ticket - 1);
             const awaited = [...earlier.reverse(), this.#key].find((key) => seen.has(key));
             if (!awaited)
                 return;
             if (this.#ticket)
                 await this.#keepPlace(seen);
-            // If nobody takes a free lock, the earlier waiters have died or stalled.
-            if (!seen.has(this.#key) && await this.#isGone(this.#key, null, PAUSE_MAX, end))
+            // If nobody takes a free lock, the earlier waiters have died or stalled. The ticket is
+            // watched first, because a watch of the lock can miss a quick holder.
+            const isFree = !seen.has(this.#key);
+            if (isFree && wasFree && await this.#isGone(this.#key, null, PAUSE_MAX, end))
                 return;
+            wasFree = isFree && !wasFree;
             // No request notices that a key expires, so the wait ends by then.
-            if (await this.#isGone(awaited, '*', seen.get(awaited).ttl, end))
+            if (await this.#isGone(awaited, '*', wasFree ? PAUSE_MAX : seen.get(awaited).ttl, end))
                 return;
         }
     }
@@ -1973,7 +1969,6 @@ export class Quorate {
         for (const line of lines.filter((one) => !one.isKeyGiven)) {
             const { members, hasCondition } = line;
             const needsKey = await this.#needsKey(members.op, line, hasCondition, call);
-            await this.#session.prepareWrite(members.op, line.namespace, call);
             line.isOnce = !needsKey && (members.op === 'add' || members.op === 'append');
             if (needsKey !== ('idempotency-key' in members))
                 changed.push(line);
@@ -2139,8 +2134,6 @@ export class Quorate {
             call.isOnce = !hasKey && (operation === 'add' || operation === 'append');
             if (key)
                 await this.#session.join(request.namespace, key, [request], call);
-            if (hasKey)
-                await this.#session.prepareWrite(operation, request.namespace, call);
             return this.#run(request, call);
         };
         const answer = await this.#underWay(request.lines ?? [request], call, async () => {
@@ -2209,9 +2202,8 @@ export class Quorate {
     /* Returns a namespace's settings, or {} if it does not exist or may not be read. */
     async #namespace(name, call) {
         if (performance.now() > this.#cluster.namespacesEnd || !this.#cluster.namespaces.has(name)) {
-            const listed = jsonOf(await this.#run({ method: 'GET', path: '/v1/namespaces' }, call));
-            this.#cluster.namespaces = new Map(listed.namespaces.map(
-                (one) => [one.name, { ...one, identity: `${listed.cluster}/${one.id}` }]));
+            const answer = await this.#run({ method: 'GET', path: '/v1/namespaces' }, call);
+            this.#cluster.namespaces = new Map(jsonOf(answer).namespaces.map((one) => [one.name, one]));
             this.#cluster.namespacesEnd = performance.now() + NAMESPACES_AGE;
         }
         return this.#cluster.namespaces.get(name) ?? {};

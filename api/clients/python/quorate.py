@@ -251,6 +251,7 @@ class Receipt:
     replicas: Tuple[str, ...] = ()
     zones: Tuple[str, ...] = ()
     snapshot: Optional[str] = None
+    namespace: Optional[int] = None
 
     @property
     def fell_back(self) -> bool:
@@ -1890,7 +1891,6 @@ class Quorate:
         for line in (line for line in lines if not line.is_key_given):
             needs_key = self._needs_key(line.operation, line.namespace, line.ask,
                                         line.has_condition, call)
-            self._session.prepare_write(line.operation, line.namespace, call)
             line.is_once = not needs_key and line.operation in ("add", "append")
             if needs_key != bool(line.members.pop("idempotency-key", None)):
                 changed.append(line)
@@ -2063,8 +2063,6 @@ class Quorate:
             call.is_once = not has_key and operation in ("add", "append")
             if key:
                 self._session.join(request.namespace, key, [request], call)
-            if has_key:
-                self._session.prepare_write(operation, request.namespace, call)
             return self._run(request, call)
 
         try:
@@ -2111,10 +2109,8 @@ class Quorate:
     def _namespace(self, name: str, call: _Call) -> Dict[str, Any]:
         """Returns a namespace's settings, or {} if it does not exist or may not be read."""
         if time.monotonic() > self._cluster.namespaces_end or name not in self._cluster.namespaces:
-            listed = self._run(_Request("GET", "/v1/namespaces"), call).json()
-            self._cluster.namespaces = {
-                one["name"]: {**one, "identity": (listed.get("cluster"), one.get("id"))}
-                for one in listed["namespaces"]}
+            answer = self._run(_Request("GET", "/v1/namespaces"), call)
+            self._cluster.namespaces = {one["name"]: one for one in answer.json()["namespaces"]}
             self._cluster.namespaces_end = time.monotonic() + NAMESPACES_SECONDS
         return self._cluster.namespaces.get(name, {})
 
@@ -2291,13 +2287,13 @@ class _Tokens:
 class _Proof:
     """A line of a batch that makes a passive write known to the session. It either reads a key or
     an entry and has to find this `version`, or repeats an addition that began at the time `began`,
-    in the namespace with this `identity`. An append is never repeated: nodes that missed it would
-    store it anew, even once deleted."""
+    in the `namespace` with this id. An append is never repeated: nodes that missed it would store
+    it anew, even once deleted."""
 
     line: Mapping[str, Any]
     version: str = ""
     began: float = 0
-    identity: object = None
+    namespace: int = 0
 
     def is_given_by(self, answer: Dict[str, Any]) -> bool:
         receipt = _receipt(answer.get("consistency-receipt"))
@@ -2445,7 +2441,7 @@ class _SessionState:
         monotonic clock, the time of day goes on while a machine sleeps."""
         known = self._client._namespace(name[0], call)
         seconds = min(known.get("idempotency_retention", 0) / 2, REPEAT_SECONDS)
-        return known.get("identity") == proof.identity and 0 <= time.time() - proof.began < seconds
+        return known.get("id") == proof.namespace and 0 <= time.time() - proof.began < seconds
 
     def _free(self, name: _Name, label: Optional[str], proof: _Proof) -> None:
         with self._client._cluster.lock:
@@ -2457,11 +2453,6 @@ class _SessionState:
                     del self._bound[name]
 
     # What answers add
-
-    def prepare_write(self, operation: str, namespace: str, call: _Call) -> None:
-        """The proof of a passive addition needs the identity that its namespace had before."""
-        if operation == "add" and self.is_passive:
-            self._client._namespace(namespace, call)
 
     def learn_from_answer(self, request: _Request, answer: _Answer, call: _Call) -> None:
         receipt, token = answer.receipt, answer.headers.get("session-token")
@@ -2524,10 +2515,10 @@ class _SessionState:
             label = line["id"]
             proof = _Proof({"op": "entry", "id": label, "if-none-match": "*"}, version)
         elif operation == "add" and status == 204:
-            if key:
+            if key and receipt and receipt.namespace:
                 began = time.time() - call.timeout + (call.end - time.monotonic())
-                identity = self._client._cluster.namespaces.get(name[0], {}).get("identity")
-                label, proof = key, _Proof({**line, "idempotency-key": key}, "", began, identity)
+                label, proof = key, _Proof({**line, "idempotency-key": key}, began=began,
+                                           namespace=receipt.namespace)
         elif operation in ON_KEYS and name[1] is None and version and status < 500:
             known = self._bound.get(name, {}).get("")
             label, proof = "", _Proof({"op": "get", "if-none-match": "*"},
@@ -2818,6 +2809,7 @@ class _Lease:
             self._ticket = self._send([line])[0]["document"]["value"]
             self._keep_ticket(None)
             seen = self._look_at_lock()
+        was_free = False
         while time.monotonic() < self._wait_end:
             earlier = self._tickets(self._ticket - LOCK_NEIGHBOURS, self._ticket - 1)
             awaited = next((key for key in [*reversed(earlier), self._key] if key in seen), None)
@@ -2825,11 +2817,15 @@ class _Lease:
                 return
             if self._ticket:
                 self._keep_place(seen)
-            # If nobody takes a free lock, the earlier waiters have died or stalled.
-            if self._key not in seen and self._is_gone(self._key, None, PAUSE_MAX):
+            # If nobody takes a free lock, the earlier waiters have died or stalled. The ticket is
+            # watched first, because a watch of the lock can miss a quick holder.
+            is_free = self._key not in seen
+            if is_free and was_free and self._is_gone(self._key, None, PAUSE_MAX):
                 return
+            was_free = is_free and not was_free
             # No request notices that a key expires, so the wait ends by then.
-            if self._is_gone(awaited, "*", seen[awaited].ttl or self._ttl):
+            longest = PAUSE_MAX if was_free else seen[awaited].ttl or self._ttl
+            if self._is_gone(awaited, "*", longest):
                 return
             seen = self._look_at_lock()
 

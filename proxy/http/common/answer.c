@@ -76,8 +76,8 @@ static void add_consistency_receipt_header(struct quo_answer *answer,
                                            const struct quo_answer_case *of)
 {
     size_t len = quo_receipt_format(of->response, &of->operation->consistency,
-                                    quo_method_is_write(of->operation->method), of->map,
-                                    reserve_header_value(answer, QUO_RECEIPT_MAX));
+                                    quo_method_is_write(of->operation->method), of->operation->ns,
+                                    of->map, reserve_header_value(answer, QUO_RECEIPT_MAX));
 
     add_header_with_reserved_value(answer, "consistency-receipt", len);
 }

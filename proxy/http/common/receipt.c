@@ -117,7 +117,8 @@ static void put_replicas(struct quo_sf_writer *w, const struct quo_receipt *rece
 }
 
 size_t quo_receipt_format(const struct quo_response *response, const struct quo_consistency *asked,
-                          bool is_write, const struct quo_map *map, char out[QUO_RECEIPT_MAX])
+                          bool is_write, const struct quo_namespace *ns, const struct quo_map *map,
+                          char out[QUO_RECEIPT_MAX])
 {
     const struct quo_receipt *receipt = &response->receipt;
     struct quo_sf_writer w;
@@ -134,6 +135,9 @@ size_t quo_receipt_format(const struct quo_response *response, const struct quo_
         quo_sf_integer(&w, "bound", receipt->bound_ms);
     if (!quo_version_is_none(asked->snapshot))
         put_id(&w, "snapshot", asked->snapshot);
+    /* A client may repeat a passive write later, but not in another namespace of the same name. */
+    if (is_write && asked->session.is_passive)
+        quo_sf_integer(&w, "namespace", ns->id);
     if (receipt->epoch != 0)
         quo_sf_integer(&w, "epoch", receipt->epoch);
     put_replicas(&w, receipt, map);

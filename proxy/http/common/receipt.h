@@ -17,7 +17,8 @@
  * that are not known (a version that was never chosen, a level that was not reached) are left out.
  * Returns its length. */
 size_t quo_receipt_format(const struct quo_response *response, const struct quo_consistency *asked,
-                          bool is_write, const struct quo_map *map, char out[QUO_RECEIPT_MAX]);
+                          bool is_write, const struct quo_namespace *ns, const struct quo_map *map,
+                          char out[QUO_RECEIPT_MAX]);
 
 #define QUO_WAITED_MAX 512u
 

@@ -343,12 +343,12 @@ TEST(receipts_say_what_the_replicas_showed)
     char out[QUO_RECEIPT_MAX];
     size_t len;
 
-    len = quo_receipt_format(&res, &op.consistency, false, map, out);
+    len = quo_receipt_format(&res, &op.consistency, false, op.ns, map, out);
     assert_int_equal(len, sizeof read - 1);
     assert_memory_equal(out, read, len);
     res.receipt.hedges = 3;
     res.receipt.stable = false;
-    len = quo_receipt_format(&res, &op.consistency, true, map, out);
+    len = quo_receipt_format(&res, &op.consistency, true, op.ns, map, out);
     assert_int_equal(len, sizeof write - 1);
     assert_memory_equal(out, write, len);
 }
@@ -392,10 +392,10 @@ TEST(the_names_of_all_members_fit)
         memset(node->zone, 'a' + i, QUO_NAME_MAX);
         res.receipt.answered[i] = node->replica;
     }
-    op.consistency.sloppy = true;
+    op.consistency.sloppy = op.consistency.session.is_passive = true;
     res.receipt.hedges = res.receipt.hints = 255;
     res.receipt.epoch = UINT32_MAX;
-    assert_true(quo_receipt_format(&res, &op.consistency, true, map, out) < sizeof out);
+    assert_true(quo_receipt_format(&res, &op.consistency, true, op.ns, map, out) < sizeof out);
     memcpy(map->nodes, nodes, sizeof nodes);
     map->node_count = count;
 }
@@ -456,7 +456,7 @@ TEST(the_longest_receipt_fits)
     res.elapsed_us = UINT64_MAX;
     for (size_t i = 0; i < QUO_COUNT(res.receipt.answered); i++)
         res.receipt.answered[i] = 11;
-    assert_true(quo_receipt_format(&res, &op.consistency, true, map, out) < sizeof out);
+    assert_true(quo_receipt_format(&res, &op.consistency, true, op.ns, map, out) < sizeof out);
     quo_answer_for_key_operation(&op, &res, map, &long_facts, &answer);
     op = operation(QUO_METHOD_PUT);
     op.key = quo_slice(long_key, sizeof long_key);
