@@ -310,7 +310,8 @@ class Faults(ChangesTest):
         late, current = self.follower(), self.follower()
         for count in range(20, 40):
             self.write_long_keys(count)
-            current.follow()
+            # At a lower level, a late node keeps its old position, which is soon trimmed.
+            current.follow("&values=1&level=all")
         self.restart()
         self.assert_problem(late.ask(), 410, "position-too-old", "node-1")
         self.assertEqual(current.follow(), [])
