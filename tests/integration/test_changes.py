@@ -308,12 +308,19 @@ class Faults(ChangesTest):
     def test_a_trimmed_list_makes_old_positions_too_old(self):
         self.restart(QUORATE_NODE_CHANGES_BYTES="100000")
         late, current = self.follower(), self.follower()
+
+        def has_followed_node():
+            """A late node keeps its old cursor, and the line there is soon trimmed."""
+            current.follow()
+            return "node-1" in current.receipt["replicas"]
+
         for count in range(20, 40):
             self.write_long_keys(count)
-            # At a lower level, a late node keeps its old position, which is soon trimmed.
-            current.follow("&values=1&level=all")
+            wait_until(has_followed_node, 30, "node-1 answers in time")
         self.restart()
-        self.assert_problem(late.ask(), 410, "position-too-old", "node-1")
+        refusal = wait_until(lambda: (answer := late.ask()).status != 200 and [answer], 30,
+                             "node-1 answers in time")
+        self.assert_problem(*refusal, 410, "position-too-old", "node-1")
         self.assertEqual(current.follow(), [])
         wait_until(lambda: self.node.metric("quorate_node_changes_trimmed_total") > 0, 10,
                    "the metric shows the trimmed lines")
