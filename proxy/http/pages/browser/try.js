@@ -62,6 +62,7 @@ const MEANINGS = {
     'It is not certain yet that a majority has this version.',
   repaired: of => of === 'yes' ? 'Nodes that lacked the newest value were given it first.' :
     'No node had to be repaired first.',
+  namespace: of => `The write went to the namespace with the id ${of}.`,
   superseded: () => 'A node already had something newer, so this write may never be seen.',
   bound: of => `The value is out of date by ${of} ms at most.`,
   sloppy: of => of === 'yes' ? 'Other nodes had to stand in for some that keep this key.' :
