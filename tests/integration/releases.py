@@ -21,6 +21,7 @@ COMMITS = {
     "0.4.1": "d7d6891",
     "0.5.0": "02873f1",
     "0.6.0": "e485d09",
+    "0.7.0": "b01beea",
 }
 VERSIONS = list(COMMITS)
 LAST = VERSIONS[-1]
