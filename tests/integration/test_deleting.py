@@ -53,7 +53,12 @@ class Deleting(ClusterTest):
     def test_each_request_does_a_piece(self):
         self.batch(*[{"op": "append", "level": "all"}] * 1100)
         self.assertEqual(self.delete("timelines", "?timeout=60s"), (1000, True))
-        self.assertEqual(self.delete("timelines", "?timeout=60s"), (100, False))
+        # A replica that still lacks the first deletes can make a request end early.
+        pieces = [self.delete("timelines", "?timeout=60s")]
+        while pieces[-1][1] and len(pieces) < 100:
+            pieces.append(self.delete("timelines", "?timeout=60s"))
+        self.assertEqual((sum(count for count, _ in pieces), pieces[-1][1]), (100, False))
+        self.assertEqual(self.ids(), [])
 
     def test_what_is_refused_deletes_nothing(self):
         ids = self.append(1)
