@@ -141,7 +141,12 @@ class Removals(unittest.TestCase):
             node.resume()
         wait_until(lambda: cluster.reaches_all(0) and cluster.reaches_all(1), 30, "all are back")
 
-        self.assertEqual(self.run_it("add", "shop", "--kind", "cas"),
+        def add_unless_too_early():
+            """A node that is back may not have confirmed the removal yet."""
+            status, said = self.run_it("add", "shop", "--kind", "cas")
+            return "perhaps under the same name: node-3." not in said and (status, said)
+
+        self.assertEqual(wait_until(add_unless_too_early, 30, "node-3 confirms the removal"),
                          (0, "Namespace shop is there."))
         self.assertEqual(client.get("tea", namespace="shop").slug, "key-not-found")
         for path in ("/v1/kv/shop", "/v1/kv/shop/tea"):
