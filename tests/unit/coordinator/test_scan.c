@@ -219,6 +219,20 @@ TEST(loses_when_too_many_fail)
     assert_int_equal(scan.replies.refusal, QUO_CORRUPT);
 }
 
+TEST(asks_no_replica_that_a_session_has_left_out)
+{
+    const struct quo_consistency want = {
+        .level = QUO_LEVEL_SESSION, .n = 5, .r = 3, .session = {.r_with_home = 1, .placement = 7}};
+
+    make_plan(0x01, false);
+    plan.home = 0x01;
+    plan.placement = 7;
+    assert_int_equal(quo_scan_narrow_for_session(&plan, &want, QUO_COLLECTION_TIMELINE), 1);
+    assert_int_equal(quo_scan_begin(&scan, &plan, 1, 0, 100), 0x01);
+    assert_int_equal(quo_scan_failed(&scan, 0, QUO_UNAVAILABLE), 0);
+    assert_int_equal(quo_tally_vote(&scan.replies), QUO_VOTE_LOST);
+}
+
 TEST(asks_those_who_are_there_first)
 {
     make_plan(0x1a, false);
