@@ -100,3 +100,9 @@ function(quo_install_unlinked folder)
         file(WRITE ${page} "${text}")
     endforeach()
 endfunction()
+
+# Makes an installed program look where deploy/package puts the libraries that systems lack.
+function(quo_install_library_path name)
+    file(RPATH_SET FILE "$ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/bin/${name}"
+        NEW_RPATH "$ORIGIN/../lib/${name}")
+endfunction()

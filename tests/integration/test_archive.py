@@ -11,7 +11,7 @@ import tempfile
 import unittest
 
 from client import Client
-from cluster import ROOT, Ports
+from cluster import BIN, ROOT, Ports
 from packages import make_archive
 from releases import call
 
@@ -76,6 +76,17 @@ class Archive(unittest.TestCase):
                 self.assertRegex(pathlib.Path(f"{licence}.txt").read_text(),
                                  r"(?is)^\S+ is built from \S+ \S+ of .*copyright")
             self.assertNotIn("libcurl", loaded)
+
+    def test_no_library_is_sought_in_the_current_folder(self):
+        def search_path(file):
+            return [entry for path in re.findall(r"R(?:UN)?PATH +(.*)", call("objdump", "-p", file))
+                    for entry in path.split(":")]
+
+        for program in ("quorate-node", "quorate-proxy"):
+            self.assertEqual(search_path(self.top / "bin" / program), [f"$ORIGIN/../lib/{program}"])
+            for file in [BIN / program, *(self.top / "lib" / program).iterdir()]:
+                for entry in search_path(file):
+                    self.assertRegex(entry, r"^(/|\$ORIGIN)", file)
 
     def test_code_that_is_compiled_in_has_its_notice(self):
         documents = self.top / "share/doc"
