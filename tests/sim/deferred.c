@@ -283,6 +283,35 @@ static void play_outage(struct sim *sim, const struct quo_entry *entry)
     check_sum(sim, "at the end");
 }
 
+/* An addition of 0 is deferred without reaching its owner. A rival with the same key does reach the
+ * owner, whose answer is lost. The rival may count, but not if it was called not applied. */
+static void play_rival(struct sim *sim, const struct quo_entry *entry)
+{
+    const struct quo_response unsent = {.verdict = QUO_VERDICT_UNAVAILABLE,
+                                        .outcome = QUO_NOT_APPLIED};
+    const struct quo_request last = client.addition;
+    make_addition(sim, 32 + client.zeros++, 0);
+    client.addition.ns = quo_map_namespace_by_id(client.proxy->map, NAMESPACE);
+    client.addition.key = last.key;
+    client.addition.consistency = last.consistency;
+    client.addition.may_be_deferred = true;
+    const uint32_t owner = (uint32_t)sim_node_of(sim, owner_under(entry, sim->swarm.n));
+    isolate_node(sim, owner, true, true);
+    client.is_answered = false;
+    on_added(NULL, &unsent);
+    sim_process_end_turn(client.proxy);
+    (void)sim_await(sim, &client.is_answered, 3 * TIMEOUT_MS * SIM_MS);
+    client.addition.write.by = 2;
+    client.addition.write.digest = 1;
+    const bool may_count = !demand_deed(sim, ADD) || !client.is_first_try ||
+                           client.response.outcome != QUO_NOT_APPLIED;
+    isolate_node(sim, owner, false, false);
+    sim_advance(sim, sim->now + 3 * SIM_S);
+    if (demand_deed(sim, READ) && client.sum != client.due &&
+        !(may_count && client.sum == client.due + 2))
+        sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX, "an addition that was not applied counts");
+}
+
 /* ---- plans ---- */
 
 /* Adds 0 under `count` keys that belong to the owner, and did so under the former entry too. */
@@ -394,7 +423,10 @@ void sim_deferred_play(struct sim *sim)
     /* Nothing is deferred for one retention after a move. */
     let_days_pass(sim);
     if (!swarm.move || sim->swarm.retention_s == 1 || sim_chance(&client.rng, 300) ||
-        play_plan(sim, partition))
+        play_plan(sim, partition)) {
         play_outage(sim, sim_map_entry(sim, partition));
+        if (!sim_failed(sim))
+            play_rival(sim, sim_map_entry(sim, partition));
+    }
     sim->swarm = swarm;
 }
