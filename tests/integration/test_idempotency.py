@@ -171,6 +171,10 @@ class Mixed(ClusterTest):
             self.assertEqual(answer.problem["outcome"], "unknown")
         got = self.client.get(self.prefix)
         self.assertEqual((got.body, got.headers["ETag"]), (b"blind", blind.headers["ETag"]))
+        self.assertIn("an eventual write", answer.problem["detail"])
+        self.assertIn("without an Idempotency-Key; If-Match", answer.problem["do"])
+        self.assertEqual([self.client.put(self.prefix, b"keyed", headers={
+            "If-Match": got.headers["ETag"]}).status for _ in range(2)], [204, 412])
 
 
 class Required(unittest.TestCase):
