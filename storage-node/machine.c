@@ -1,7 +1,6 @@
 #include "storage-node/machine.h"
 
 #include "quorate/base.h"
-#include "storage-node/engine/engine.h"
 
 #define MIB (UINT64_C(1) << 20)
 /* A node needs this much memory with its smallest caches. The caches get a quarter of any memory
@@ -11,10 +10,8 @@
 #define RECORD_CACHE_SHARE 6u
 #define BLOCK_CACHE_SHARE 12u
 
-/* A larger write buffer saves compactions, but a start after a crash has more to replay. */
-#define BUFFER_LEAST (64 * MIB)
-#define BUFFER_MOST (256 * MIB)
-#define BUFFER_SHARE 16u
+/* This does not grow with the memory, because a start must fit it into the disk's reserve. */
+#define WRITE_BUFFER_BYTES (64 * MIB)
 
 #define READERS_LEAST 4u
 #define READERS_MOST 32u
@@ -26,16 +23,13 @@ static uint64_t setting_or_default(uint64_t setting, uint64_t fitting)
     return setting != QUO_CONFIG_AUTO ? setting : fitting;
 }
 
-struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine, uint64_t disk_free,
+struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine,
                                                const struct quo_node_settings *settings)
 {
     const uint64_t memory = setting_or_default(settings->memory_bytes, machine.memory_bytes);
     const uint64_t spare = memory - QUO_MIN(memory, MEMORY_LEAST);
     const uint32_t readers = QUO_MAX(machine.cores, READERS_LEAST);
     const uint32_t compactions = QUO_MAX(machine.cores / CORES_PER_COMPACTION, 1u);
-    const bool may_buffer_grow =
-        settings->write_buffer_bytes == QUO_CONFIG_AUTO &&
-        disk_free >= settings->disk_reserve_bytes + QUO_ENGINE_EXTRA_BUFFER_DISK_BYTES;
 
     return (struct quo_node_sizes){
         .memory_bytes = memory,
@@ -43,9 +37,7 @@ struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine, uint6
                                                  CACHE_LEAST + spare / RECORD_CACHE_SHARE),
         .cache_bytes =
             setting_or_default(settings->cache_bytes, CACHE_LEAST + spare / BLOCK_CACHE_SHARE),
-        .base_buffer_bytes = setting_or_default(settings->write_buffer_bytes, BUFFER_LEAST),
-        .extra_buffer_bytes =
-            may_buffer_grow ? QUO_MIN(spare / BUFFER_SHARE, BUFFER_MOST - BUFFER_LEAST) : 0,
+        .write_buffer_bytes = setting_or_default(settings->write_buffer_bytes, WRITE_BUFFER_BYTES),
         .reader_threads =
             (uint32_t)setting_or_default(settings->reader_threads, QUO_MIN(readers, READERS_MOST)),
         .compaction_threads = (uint32_t)setting_or_default(settings->compaction_threads,

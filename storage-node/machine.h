@@ -1,4 +1,4 @@
-/* Chooses a node's share of the machine's memory, disk and cores for settings that say "auto".
+/* Chooses a node's share of the machine's memory and cores for settings that say "auto".
  *
  * Threads: start-up only.
  */
@@ -10,13 +10,11 @@
 
 /* The settings of these names, with a number in place of each "auto". */
 struct quo_node_sizes {
-    uint64_t memory_bytes, record_cache_bytes, cache_bytes;
-    uint64_t base_buffer_bytes, extra_buffer_bytes; /* Together they are write_buffer_bytes. */
+    uint64_t memory_bytes, record_cache_bytes, cache_bytes, write_buffer_bytes;
     uint32_t reader_threads, compaction_threads;
 };
 
-/* `disk_free` is the number of free bytes on the disk of the data directory. */
-struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine, uint64_t disk_free,
+struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine,
                                                const struct quo_node_settings *settings);
 
 #endif

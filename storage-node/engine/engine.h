@@ -6,9 +6,6 @@
 #include "quorate/store.h"
 
 #define QUO_ENGINE_OPEN_TABLES 512
-/* The extra write buffer is given up once less than this is free on the disk beyond the reserve.
- * That is enough for a compaction of its larger tables. */
-#define QUO_ENGINE_EXTRA_BUFFER_DISK_BYTES (UINT64_C(8) << 30)
 
 /* The RocksDB engine has two more families, which its users never see. */
 #define QUO_FAMILY_ORDER ((enum quo_family)5) /* rocksdb/order_rocksdb.h */
@@ -21,9 +18,6 @@ struct quo_engine_options {
     struct quo_mailbox *mailbox; /* where completions are posted */
     uint64_t block_cache_bytes;
     uint64_t write_buffer_bytes;
-    /* More write buffer, for small records only. The limits that derive from the buffer's size,
-     * such as those for the log and for reclaiming space, do not grow with it. */
-    uint64_t extra_buffer_bytes;
     uint64_t changes_bytes;      /* that the tables of QUO_FAMILY_CHANGES may take */
     uint64_t disk_reserve_bytes; /* New data leaves these free, and commits a third of them. */
     uint32_t reader_threads;     /* 1 to 64: for single keys, and as many again for ranges */

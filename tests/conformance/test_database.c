@@ -34,42 +34,6 @@ TEST(rocksdb_is_held_to_the_memory_files_and_threads_that_were_set)
     }
 }
 
-TEST(the_extra_write_buffer_serves_small_records_only)
-{
-    database = (struct quo_database){0};
-    wanted = (struct quo_engine_options){
-        .block_cache_bytes = MIB, .write_buffer_bytes = 64 * MIB, .extra_buffer_bytes = 192 * MIB};
-    assert_int_equal(quo_database_build_options(&database, &wanted, why, sizeof why), QUO_OK);
-    assert_int_equal(
-        rocksdb_options_get_write_buffer_size(database.family_options[QUO_FAMILY_DATA]), 128 * MIB);
-    assert_int_equal(
-        rocksdb_options_get_write_buffer_size(database.family_options[QUO_FAMILY_LARGE]), 32 * MIB);
-    assert_int_equal(rocksdb_options_get_db_write_buffer_size(database.options), 256 * MIB);
-    assert_int_equal(rocksdb_options_get_max_total_wal_size(database.options), 128 * MIB);
-    quo_database_free(&database);
-}
-
-TEST(the_extra_write_buffer_is_flushed_early_for_many_records_if_the_table_fits)
-{
-    struct quo_write_buffer buffer = {.base_bytes = UINT64_C(256) * 10, .has_extra = true};
-    rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
-    char *message = NULL;
-
-    database_setup();
-    for (uint32_t i = 0; i < 10; i++) {
-        assert_false(quo_write_buffer_check(&buffer, &database, disk_free, disk_free));
-        rocksdb_put_cf(database.db, options, database.families[QUO_FAMILY_DATA],
-                       (const char *)key_of(i).data, key_of(i).len, "", 0, &message);
-        assert_null(message);
-    }
-    assert_false(quo_write_buffer_check(&buffer, &database, 0, 1));
-    assert_true(quo_write_buffer_check(&buffer, &database, disk_free, disk_free));
-    quo_write_buffer_flush_if_due(&buffer, &database);
-    assert_false(quo_write_buffer_check(&buffer, &database, disk_free, disk_free));
-    rocksdb_writeoptions_destroy(options);
-    database_teardown();
-}
-
 static bool lacks_sync_ranges;
 
 int sync_file_range(int fd, off64_t at, off64_t len, unsigned flags)

@@ -230,6 +230,19 @@ static void write_ascending_tables(uint32_t first, uint32_t end)
     }
 }
 
+TEST(a_huge_write_buffer_makes_no_ordinary_table_small)
+{
+    const uint32_t records = MIB / RECORD_BYTES;
+
+    reclaim.least = 160 * MIB;
+    for (uint32_t i = 0; i < 8; i++) {
+        write_table(QUO_FAMILY_DATA, i * records, (i + 1) * records);
+        rocksdb_compact_range_cf(database.db, database.families[QUO_FAMILY_DATA], NULL, 0, NULL, 0);
+    }
+    EXPECT_STEPS(SLEEPS);
+    assert_int_equal(count_tables(), 8);
+}
+
 TEST(small_tables_with_ascending_keys_are_merged)
 {
     reclaim.least = MIB;

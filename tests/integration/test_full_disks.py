@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration sanitized
 """A cluster whose disks are full can be read and emptied."""
+import base64
 import json
 import os
 import shutil
@@ -68,26 +69,35 @@ class Inside(unittest.TestCase):
             wait_until(lambda: self.client.put("more", b"1", "level=all").status == 204, 60,
                        "the space is back")
 
-    def test_a_large_write_buffer_is_given_up_when_the_disk_fills(self):
+    def check_start(self, buffer, free_mib):
+        """The node takes 100 MiB with this write buffer, and starts again with the default."""
         def resize_disk(size):
             subprocess.run(["mount", "-o", f"remount,size={size}", os.environ["folder"]],
                            check=True)
 
         resize_disk("20g")
-        with Cluster(nodes=1, environment={"QUORATE_NODE_MEMORY_BYTES": str(4 << 30)}) as cluster:
+        with Cluster(nodes=1, environment={"QUORATE_NODE_MEMORY_BYTES": str(4 << 30),
+                                           "QUORATE_NODE_WRITE_BUFFER_BYTES": buffer}) as cluster:
             self.client, node = cluster.client(), cluster.nodes[0]
-            wait_until(lambda: f"write_buffer_bytes={256 * MIB}" in node.log(), 10, "its log line")
-            for _ in range(48):
+            values = [os.urandom(MIB // 40) for _ in range(40)]
+            for batch in range(100):
                 self.succeed("POST", "/v1/batch", "\n".join(json.dumps({
-                    "op": "put", "ns": "cache", "key": f"k{key}", "value": "v" * (MIB // 40)
-                }) for key in range(40)), {"Content-Type": "application/x-ndjson"})
-            logs = list(node.data.glob("store/*.log"))
-            self.assertGreater(sum(log.stat().st_size for log in logs), 48 * MIB)
-            # RocksDB has preallocated 128 MiB for that log, which leaves only about the reserve.
-            resize_disk("260m")
-            wait_until(lambda: self.client.put("more", b"1").status == 204
-                       and not any(log.exists() for log in logs), 30,
-                       "the log's space is back, and writes are taken")
+                    "op": "put", "ns": "cache", "key": f"{batch}-{key}",
+                    "base64": base64.b64encode(value).decode()
+                }) for key, value in enumerate(values)), {"Content-Type": "application/x-ndjson"})
+            node.kill()
+            resize_disk(shutil.disk_usage(os.environ["folder"]).used + free_mib * MIB)
+            node.environment["QUORATE_NODE_WRITE_BUFFER_BYTES"] = "auto"
+            node.start()
+            for key in "0-39", "99-39":
+                wait_until(lambda: self.client.get(key, namespace="cache").body == values[39], 60,
+                           "the node serves its data")
+
+    def test_a_node_with_much_memory_starts_on_a_disk_that_others_have_filled(self):
+        self.check_start("auto", 80)
+
+    def test_the_log_of_a_larger_write_buffer_is_replayed_within_the_reserve(self):
+        self.check_start(str(256 * MIB), 128)
 
 
 if __name__ == "__main__":

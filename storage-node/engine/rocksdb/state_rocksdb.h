@@ -7,7 +7,6 @@
 #include <stdatomic.h>
 
 #include "storage-node/engine/engine.h"
-#include "storage-node/engine/rocksdb/buffer_rocksdb.h"
 #include "storage-node/engine/rocksdb/damage_rocksdb.h"
 #include "storage-node/engine/rocksdb/database_rocksdb.h"
 #include "storage-node/engine/rocksdb/full_disk_rocksdb.h"
@@ -90,7 +89,6 @@ struct rocks_store {
     bool keeper_runs;
     int keeper_bell; /* an eventfd */
     struct quo_trim trim;
-    struct quo_write_buffer buffer;
     struct quo_reclaim reclaim;
     struct quo_reindex reindex;
     uint32_t partition_count;

@@ -125,33 +125,12 @@ TEST(sizes_follow_the_machine)
     };
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        const struct quo_node_sizes sizes = quo_machine_choose_sizes(rows[i].machine, 0, &settings);
+        const struct quo_node_sizes sizes = quo_machine_choose_sizes(rows[i].machine, &settings);
         assert_int_equal(sizes.record_cache_bytes, rows[i].record_mib * MIB);
         assert_int_equal(sizes.cache_bytes, rows[i].block_mib * MIB);
+        assert_int_equal(sizes.write_buffer_bytes, 64 * MIB);
         assert_int_equal(sizes.reader_threads, rows[i].readers);
         assert_int_equal(sizes.compaction_threads, rows[i].compactions);
-    }
-}
-
-TEST(the_write_buffer_grows_with_memory_unless_it_is_set_or_the_disk_is_nearly_full)
-{
-    const struct {
-        uint64_t memory, disk_free, reserve, setting, base_mib, extra_mib;
-    } rows[] = {
-        {512 * MIB, 100 * GIB, 0, QUO_CONFIG_AUTO, 64, 0},
-        {GIB, 100 * GIB, 0, QUO_CONFIG_AUTO, 64, 32},
-        {128 * GIB, 9 * GIB, GIB, QUO_CONFIG_AUTO, 64, 192},
-        {128 * GIB, 9 * GIB, GIB + 1, QUO_CONFIG_AUTO, 64, 0},
-        {128 * GIB, 100 * GIB, 0, GIB, 1024, 0},
-    };
-
-    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        settings.write_buffer_bytes = rows[i].setting;
-        settings.disk_reserve_bytes = rows[i].reserve;
-        const struct quo_node_sizes sizes = quo_machine_choose_sizes(
-            (struct quo_machine){rows[i].memory, 1}, rows[i].disk_free, &settings);
-        assert_int_equal(sizes.base_buffer_bytes, rows[i].base_mib * MIB);
-        assert_int_equal(sizes.extra_buffer_bytes, rows[i].extra_mib * MIB);
     }
 }
 
@@ -162,8 +141,10 @@ TEST(what_is_set_counts)
     settings.memory_bytes = 2 * GIB;
     settings.record_cache_bytes = 0;
     settings.reader_threads = 64;
-    const struct quo_node_sizes sizes = quo_machine_choose_sizes(large, 0, &settings);
+    settings.write_buffer_bytes = GIB;
+    const struct quo_node_sizes sizes = quo_machine_choose_sizes(large, &settings);
     assert_int_equal(sizes.record_cache_bytes, 0);
     assert_int_equal(sizes.cache_bytes, 192 * MIB);
+    assert_int_equal(sizes.write_buffer_bytes, GIB);
     assert_int_equal(sizes.reader_threads, 64);
 }
