@@ -48,7 +48,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         is_aside = self.command == "OPTIONS" or self.path == "/livez"
         fault = None if is_aside else self.server.take_fault(self)
-        self.close_connection = fault is not None
+        self.close_connection = fault not in (None, "interim")
+        if fault == "interim":
+            self.wfile.write(b"HTTP/1.1 102 -\r\n\r\nHTTP/1.1 103 -\r\nLink: </a>\r\n\r\n")
         if fault == "request-lost":
             return
         if fault == "first-line":
@@ -59,6 +61,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             status, headers, text = REFUSALS.get(fault or "") or self.forward(body)
         if fault == "gateway":
             status, headers, text = 502, {"content-type": "text/html"}, b"<p>x"
+        if fault == "gateway-timeout":
+            status, headers, text = 408, {"content-type": "text/plain"}, b"stream timeout"
         if fault == "mixed-up":
             status, text = 200, b'{"value":"999"}'
             headers.update({"request-id": "quorate-0123456789abcdef", "etag": '"other"'})

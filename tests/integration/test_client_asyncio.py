@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 # labels: integration plain
 """AsyncQuorate does all that Quorate does, never blocks its loop, and can be cancelled."""
+from __future__ import annotations
+
 import asyncio
-import contextlib
 import contextvars
 import subprocess
 import sys
 import unittest
+import unittest.mock
 from typing import Any
 
 import event_loop
@@ -94,10 +96,29 @@ class Tasks(ClusterTest):
         self.relay.plan(["silence"])
         self.assertEqual(event_loop.run(main()), 5)
 
+    if not hasattr(asyncio, "timeout"):  # It came with Python 3.11.
+        del test_a_write_that_times_out_counts_once
+
+    def test_tasks_that_come_back_get_their_turns(self) -> None:
+        async def read(q: Any) -> list[str]:
+            return [(await q.get("bank", self.prefix)).text for _ in range(3)]
+
+        async def main() -> Any:
+            async with quorate.AsyncQuorate(f"http://127.0.0.1:{self.client.port}") as q:
+                return await asyncio.gather(*(read(q) for _ in range(300)))
+        self.assertEqual(asyncio.run(main()), 300 * [3 * ["0"]])
+
+    def test_a_loop_that_cannot_watch_sockets_is_explained(self) -> None:
+        with unittest.mock.patch("asyncio.SelectorEventLoop.add_reader",
+                                 side_effect=NotImplementedError):
+            self.assertRaisesRegex(NotImplementedError, "SelectorEventLoop", asyncio.run,
+                                   self.q.get("bank", self.prefix))
+
     def test_closing_can_be_awaited(self) -> None:
         async def main() -> list[Any]:
-            async with contextlib.aclosing(self.q.follow("bank", self.prefix)) as values:
-                first = await anext(values)
+            values = self.q.follow("bank", self.prefix)
+            first = await values.__anext__()
+            await values.aclose()
             await self.q.close()
             return [first.text] + [value async for value in values]
         self.assertEqual(event_loop.run(main()), ["0"])

@@ -2,6 +2,7 @@
 # labels: integration plain
 """The libraries' quick ways to send requests and read answers do what the usual ways do."""
 import asyncio
+import enum
 import http.client
 import io
 import json
@@ -165,6 +166,74 @@ class Connections(ClusterTest):
             console.log(JSON.stringify((await q.get('bank', 'k', { level: 'eventual' })).text()));
             """, self.relay.url), "x")
         self.assertEqual(len(self.relay.requests), 6)
+
+    def test_interim_answers_are_skipped(self) -> None:
+        self.q.put("bank", "other", "y")
+        self.relay.plan([], "interim")
+        with quorate.Quorate(self.relay.url, timeout=LONG) as q:
+            texts = [q.get("bank", key, level="eventual").text for key in ("k", "other")]
+        texts += self.in_node("""
+            const q = new Quorate(url, { timeout: 600000 });
+            const read = async (key) => (await q.get('bank', key, { level: 'eventual' })).text();
+            console.log(JSON.stringify([await read('k'), await read('other')]));""", self.relay.url)
+        self.assertEqual((texts, len(self.relay.requests)), (2 * ["x", "y"], 4))
+
+    def test_a_balancer_that_gives_up_leaves_the_outcome_unknown(self) -> None:
+        self.relay.plan(2 * [None, "gateway-timeout"])
+        with quorate.Quorate(self.relay.url, timeout=LONG) as q:
+            self.assertRaises(quorate.OutcomeUnknown, q.add, "bank", self.prefix)
+        self.assertEqual(self.in_node(f"""
+            await new Quorate(url).add('bank', '{self.prefix}')
+                .catch((error) => console.log(JSON.stringify(error.name)));""", self.relay.url),
+                         "OutcomeUnknown")
+        self.assertEqual(self.q.counter("bank", self.prefix), 2)
+
+    def test_outcomes_are_true_with_a_fetch_that_resends(self) -> None:
+        """The first copy of each write takes effect, and the client sees the second's answer."""
+        self.q.put("default", "erased", "1", level="strong")
+        self.q.put("default", "erased", "2", level="eventual")
+        self.assertEqual(self.in_node("""
+            const outage = (seconds) => new Response(JSON.stringify({ outcome: 'not-applied',
+                type: '/problems/quorum-unavailable', title: '-' }),
+                { status: 503, headers: { 'Retry-After': seconds } });
+            const client = (...answers) => new Quorate(url, { async fetch(target, message) {
+                if (message.method === 'GET')
+                    return fetch(target, message);
+                await (await fetch(target, message)).text();
+                return answers.pop() ?? fetch(target, message);
+            } }), name = (error) => error.name;
+            const { etag } = await client().get('default', 'erased');
+            console.log(JSON.stringify([
+                await client(outage(3600)).add('bank', 'twice').catch(name),
+                await client(outage(0)).add('bank', 'twice'),
+                await client().add('bank', 'twice', 1, { isExact: false, max: 3 }),
+                await client().add('bank', 'twice', 1, { isExact: false, max: 3 }).catch(name),
+                await client().put('default', 'erased', '3', { ifMatch: etag }).catch(name),
+            ]));""", self.url), ["OutcomeUnknown", 2, 3, "ConditionFailed", "OutcomeUnknown"])
+
+    def test_only_the_plain_dispatcher_is_trusted_to_send_once(self) -> None:
+        self.relay.plan([], "outage")
+        self.assertEqual(self.in_node("""
+            const user = new Quorate(url).session('A'.repeat(40));
+            const add = () => user.add('bank', 'n').catch((error) => error.name);
+            const plain = await add();
+            for (const name of [1, 2].map((n) => Symbol.for(`undici.globalDispatcher.${n}`))) {
+                const usual = globalThis[name];
+                globalThis[name] = { dispatch: (...given) => usual.dispatch(...given) };
+            }
+            console.log(JSON.stringify([plain, await add()]));""", self.relay.url),
+                         ["NotApplied", "OutcomeUnknown"])
+
+    def test_python_sends_the_text_of_an_enum(self) -> None:
+        class Word(str, enum.Enum):
+            BANK, JSON = "bank", "application/json"
+
+        with quorate.Quorate(self.relay.url, timeout=LONG) as q:
+            q.put(Word.BANK, "enum", "1", content_type=Word.JSON)
+            self.assertEqual(q.get(Word.BANK, "enum").content_type, "application/json")
+            self.relay.plan(["answer-lost"])
+            answer, = q.batch([quorate.Line.put(Word.BANK, "enum", "2")])
+        self.assertIn("idempotent-replayed", answer)
 
     def test_a_program_without_descriptors_is_told_so(self) -> None:
         self.assertEqual(self.in_node("""

@@ -161,10 +161,13 @@ class Guarded(ClusterTest):
         cls.access.write(identity("shop", 'write = [ "bank/shop/", "cache" ]; rate = 50;', TOKEN))
         reload(cls.cluster.proxies[0])
 
+    def tls_port(self):
+        return re.search(r"event=proxy.started .* tls_port=(\d+)",
+                         self.cluster.proxies[0].last_log())[1]
+
     def check(self, make):
         """`make`: a client, of a URL, an authority's file and options."""
-        port = re.search(r"event=proxy.started .* tls_port=(\d+)",
-                         self.cluster.proxies[0].last_log())[1]
+        port = self.tls_port()
 
         def connect(scheme="https", authority=str(self.certificates.authority_pem), **options):
             client = make(f"{scheme}://localhost:{port}", authority, timeout=LONG, **options)
@@ -195,6 +198,21 @@ class Guarded(ClusterTest):
             self.addCleanup(program.close)
             return javascript.Client(program, url, **options)
         self.check(make)
+
+    @needs_node
+    def test_node_avoids_http2(self):
+        """There a timeout would end only the stream, and keep a connection that is dead."""
+        program = """
+            import { subscribe } from 'node:diagnostics_channel';
+            import { Quorate } from './quorate.js';
+            subscribe('undici:client:connected', ({ socket }) => console.log(socket.alpnProtocol));
+            await new Quorate(process.argv[1], { token: process.argv[2] }).counter('cache', 'none')
+                .catch((error) => error.status || Promise.reject(error));"""
+        protocols = subprocess.check_output(
+            ["node", "--dns-result-order=ipv4first", "--input-type=module", "-e", program,
+             f"https://localhost:{self.tls_port()}", TOKEN], cwd=ROOT / "api/clients/javascript",
+            env={**os.environ, "NODE_EXTRA_CA_CERTS": self.certificates.authority_pem}, text=True)
+        self.assertIn(set(protocols.split()), ({"http/1.1"}, {"false"}))
 
 
 if __name__ == "__main__":
