@@ -1,4 +1,6 @@
 """Runs nginx in front of a cluster's proxies, as the manual configures it."""
+from __future__ import annotations
+
 import contextlib
 import pathlib
 import re

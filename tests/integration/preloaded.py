@@ -1,5 +1,7 @@
 """Runs deploy/quorate in a fork of a process that has imported its modules. That takes a fifth of
 the processor time of a new interpreter, which counts where a test runs it hundreds of times."""
+from __future__ import annotations
+
 import atexit
 import concurrent.futures
 import contextlib
