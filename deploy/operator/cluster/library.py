@@ -11,7 +11,7 @@ from typing import Any, Callable, Dict, List, Optional
 MODULES = pathlib.Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(MODULES if (MODULES / "quorate.py").exists() else
                        MODULES.parents[1] / "api/clients/python"))
-from quorate import PASSING, NotFound, Quorate, QuorateError, Value, _Cluster, _urls
+from quorate import PASSING, NotFound, Quorate, QuorateError, Value, _Cluster, _Sender, _urls
 from quorate import _Backoff as Backoff
 from quorate import _is_passing as is_passing
 from quorate import _restore_etag as restore_etag
@@ -40,13 +40,20 @@ class Library(Quorate):
                  timeout: float, on_outage: Callable[[QuorateError], None],
                  on_receipt: Callable[[str], None]) -> None:
         super().__init__(urls, timeout=timeout)
-        self._headers, self._is_failing = headers, False
-        self._on_outage, self._on_receipt = on_outage, on_receipt
-        self._cluster = _Cluster(_urls("urls", urls), len(urls), tls)
+        self._sender = _ReportingSender(_Cluster(_urls("urls", urls), len(urls), tls),
+                                        self._sender.timeout, headers, on_outage, on_receipt)
 
-    def _try(self, request: Any, call: Any) -> Any:
+
+class _ReportingSender(_Sender):
+    def __init__(self, cluster: _Cluster, timeout: float, headers: Dict[str, str],
+                 on_outage: Callable[[QuorateError], None],
+                 on_receipt: Callable[[str], None]) -> None:
+        super().__init__(cluster, timeout, headers)
+        self._on_outage, self._on_receipt, self._is_failing = on_outage, on_receipt, False
+
+    def try_once(self, request: Any, call: Any) -> Any:
         try:
-            answer = super()._try(request, call)
+            answer = super().try_once(request, call)
         except QuorateError as error:
             is_outage = is_passing(error.status, error.slug)
             if is_outage and not self._is_failing:
