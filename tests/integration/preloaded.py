@@ -5,6 +5,7 @@ from __future__ import annotations
 import atexit
 import concurrent.futures
 import contextlib
+import ctypes
 import functools
 import gc
 import importlib
@@ -22,6 +23,7 @@ from typing import Any
 import oddities
 
 COMMAND = pathlib.Path(__file__).resolve().parents[2] / "deploy" / "quorate"
+_libc = ctypes.CDLL(None)  # conda-forge's Python lacks the functions for pidfds.
 _lock = threading.Lock()
 
 
@@ -74,13 +76,12 @@ class Run:
             return file.read()
 
     def kill(self) -> None:
-        with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(self._process, signal.SIGKILL)
+        _libc.pidfd_send_signal(self._process, signal.SIGKILL, None, 0)  # It may have ended.
 
     def communicate(self, timeout: float | None = None) -> tuple[Any, Any]:
         try:
             output, errors, status = (result.result(timeout) for result in self._results)
-        except TimeoutError:
+        except concurrent.futures.TimeoutError:
             self.kill()
             raise
         self.returncode = int(status or -signal.SIGKILL)
@@ -117,7 +118,7 @@ def _serve() -> None:
         if os.fork() == 0:
             try:
                 signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-                socket.send_fds(server, [b"+"], [os.pidfd_open(os.getpid())])
+                socket.send_fds(server, [b"+"], [_libc.pidfd_open(os.getpid(), 0)])
                 os.chdir(folder)
                 os.environ.clear()
                 os.environ.update(environment)
