@@ -6,6 +6,7 @@ import http.client
 import http.server
 import json
 import threading
+import time
 from typing import Any
 
 HOP_HEADERS = {"content-length", "transfer-encoding", "connection"}
@@ -46,6 +47,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def relay(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.server.delay:
+            time.sleep(self.server.delay)
         is_aside = self.command == "OPTIONS" or self.path == "/livez"
         fault = None if is_aside else self.server.take_fault(self)
         self.close_connection = fault not in (None, "interim")
@@ -102,6 +105,7 @@ class FaultyRelay(http.server.ThreadingHTTPServer):
     """`requests`: method, target and headers of each since plan(), but preflights and probes."""
 
     request_queue_size = 128
+    delay = 0.0  # Each request, and each probe, takes this many seconds longer.
 
     def __init__(self, proxy_port: int) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)

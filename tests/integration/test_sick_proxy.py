@@ -1,0 +1,102 @@
+#!/usr/bin/env python3
+# labels: integration plain
+"""The libraries leave a proxy that is frozen, starved or cut off from the nodes, and no call fails.
+They stay if the other proxy is no better."""
+import json
+import threading
+import time
+import unittest
+
+import event_loop
+import javascript
+from client_cases import LONG
+from cluster import ClusterTest, Threads, wait_until
+from faulty_relay import FaultyRelay
+from javascript import quorate
+
+
+class Python(ClusterTest):
+    options = {"nodes": 1, "proxies": 2}
+
+    def make(self, urls):
+        return quorate.Quorate(urls, timeout=LONG)
+
+    def setUp(self):
+        """The relays show which proxy the client has chosen, and that one falls sick."""
+        super().setUp()
+        relays = [FaultyRelay(proxy.http_port) for proxy in self.cluster.proxies]
+        self.q, self.sum = self.make([relay.url for relay in relays]), 0
+        for one in *relays, self.q:
+            self.addCleanup(one.close)
+        self.add()
+        place = 0 if relays[0].requests else 1
+        self.proxy, self.first, self.other = (self.cluster.proxies[place], relays[place],
+                                              relays[1 - place])
+
+    def add(self):
+        self.sum += 1
+        self.assertEqual(self.q.add("bank", self.prefix, 1), self.sum)
+
+    def has_left(self):
+        self.first.plan([])
+        self.add()
+        return not self.first.requests
+
+    def test_a_frozen_proxy_is_left(self):
+        self.proxy.pause()
+        self.addCleanup(self.proxy.resume)
+        self.add()
+        self.assertTrue(self.has_left())
+
+    def test_a_starved_proxy_is_left(self):
+        def starve(_):
+            while not is_over.is_set():
+                self.proxy.pause()
+                time.sleep(0.15)  # This is too short to count as silence.
+                self.proxy.resume()
+                time.sleep(0.005)
+
+        is_over = threading.Event()
+        with Threads(starve, 1):
+            try:
+                wait_until(self.has_left, 5, "the client has left")
+            finally:
+                is_over.set()
+
+    def test_a_batch_leaves_a_proxy_that_is_cut_off(self):
+        usual, wrong = self.proxy.config.read_text(), self.cluster.folder / "wrong.json"
+        document = json.loads((self.cluster.folder / "map.json").read_text())
+        document["nodes"][0]["port"] = self.cluster.ports.take()
+        wrong.write_text(json.dumps(document))
+        self.proxy.kill()
+        self.proxy.config.write_text(usual.replace("map.json", wrong.name))
+        self.proxy.start(wait=False)
+        try:
+            wait_until(lambda: self.proxy.get("/livez")[0] == 200, 30, "it runs")
+            line = {"op": "add", "ns": "bank", "key": self.prefix + "line", "by": 1}
+            self.assertEqual(self.q.batch([line], timeout=30)[0].get("document"), {"value": 1})
+            self.assertTrue(self.has_left())
+        finally:
+            self.proxy.kill()
+            self.proxy.config.write_text(usual)
+            self.proxy.start()
+
+    def test_a_slow_network_moves_nobody(self):
+        self.first.delay = self.other.delay = 0.12
+        self.assertEqual([self.has_left() for _ in range(15)], 15 * [False])
+
+
+class Tasks(Python):
+    def make(self, urls):
+        return event_loop.connect(urls, timeout=LONG)
+
+
+class Node(Python):
+    def make(self, urls):
+        program = javascript.Node()
+        self.addCleanup(program.close)
+        return javascript.Client(program, urls, timeout=LONG)
+
+
+if __name__ == "__main__":
+    unittest.main()
