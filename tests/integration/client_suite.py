@@ -86,6 +86,18 @@ class Suite:
         self.cluster.proxies[0].start()
         wait_until(lambda: not goes_far(), 30, "it returns")
 
+    def test_a_reused_key_does_not_decide_an_addition_that_is_in_doubt(self):
+        client, given = Play(self, self.relay).client, {"idempotency_key": "k", "level": "all"}
+        line = {"op": "add", "ns": "social", "key": self.prefix, "by": 100, "idempotency-key": "k"}
+        client.add("social", self.prefix, 1, **given)
+        for faults, outcome in ([], "not-applied"), (["gateway"], "unknown"):
+            self.relay.plan(faults)
+            with self.assertRaises(quorate.QuorateError) as raised:
+                client.add("social", self.prefix, 100, **given)
+            self.relay.plan(faults)
+            self.assertEqual([raised.exception.outcome, client.batch([line])[0]["outcome"]],
+                             2 * [outcome])
+
     def test_a_token_from_the_future_locks_nobody_out(self):
         client, key = Play(self).client, Play(self).do_forget_sessions(None)
         blank = base64.urlsafe_b64decode(
