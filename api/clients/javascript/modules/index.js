@@ -1,0 +1,27 @@
+/* A client for Quorate, the replicated key-value store: one file, without dependencies.
+ *
+ *     import { Quorate } from 'quorate';
+ *     const q = new Quorate(['http://127.0.0.1:8080', 'http://127.0.0.1:8081']);
+ *     await q.put('bank', 'k', 'one');
+ *     await (await q.get('bank', 'k')).text();
+ *
+ * Each call ends within its timeout, whatever happens to proxies and nodes meanwhile. Until then it
+ * is sent again, to another proxy if one is gone, and takes effect once. A call that fails throws
+ * NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told. An
+ * argument that makes no sense throws TypeError before anything is sent.
+ *
+ * "Once" holds while the cluster remembers the write: for its namespace's idempotency_retention,
+ * ten minutes by default, or for a day if it is a transaction. A later repetition can take effect
+ * again.
+ *
+ * An object is one session: at level 'session' it reads what it wrote, through any proxy. session()
+ * gives each user of an application a session of their own. quorate.d.ts says what each method
+ * takes and returns. Times are in milliseconds.
+ *
+ * In a project whose package.json does not say "type": "module", name this file quorate.mjs. */
+
+export { Quorate } from './client.js';
+export { ConditionFailed, LevelNotReached, LockLost, NotApplied, NotFound, OutcomeUnknown,
+    PositionTooOld, QuorateError } from './errors.js';
+export { Line } from './lines.js';
+export { Entry, Receipt, Value } from './results.js';

@@ -1,0 +1,32 @@
+"""A client for Quorate, the replicated key-value store: one file, without dependencies.
+
+    from quorate import Quorate
+    q = Quorate(["http://127.0.0.1:8080", "http://127.0.0.1:8081"])
+    q.put("bank", "k", b"one")
+    q.get("bank", "k").value
+
+Each call ends within its timeout, whatever happens to proxies and nodes meanwhile. Until then it is
+sent again, to another proxy if one is gone, and takes effect once. A call that fails raises
+NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told. An
+argument that makes no sense raises TypeError or ValueError before anything is sent.
+
+"Once" holds while the cluster remembers the write: for its namespace's idempotency_retention, ten
+minutes by default, or for a day if it is a transaction. A later repetition can take effect again.
+
+An object may be used by several threads, and after fork(). Its threads are one session: at level
+"session" they read what any of them wrote, through any proxy. session() gives each user of an
+application a session of their own. AsyncQuorate has the same methods for asyncio.
+"""
+from .client import Quorate, Session
+from .errors import (ConditionFailed, LevelNotReached, LockLost, NotApplied, NotFound,
+                     OutcomeUnknown, PositionTooOld, QuorateError)
+from .following import Follower
+from .lines import Line
+from .lock import Lock
+from .results import Change, Changes, Entry, Receipt, Value
+from .tasks import AsyncFollower, AsyncLock, AsyncQuorate, AsyncSession
+
+__all__ = ["AsyncFollower", "AsyncLock", "AsyncQuorate", "AsyncSession", "Change", "Changes",
+           "ConditionFailed", "Entry", "Follower", "LevelNotReached", "Line", "Lock", "LockLost",
+           "NotApplied", "NotFound", "OutcomeUnknown", "PositionTooOld", "Quorate", "QuorateError",
+           "Receipt", "Session", "Value"]

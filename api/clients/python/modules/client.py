@@ -1,0 +1,519 @@
+"""The public methods of the client."""
+from __future__ import annotations
+
+import base64
+import contextlib
+import contextvars
+import dataclasses
+import itertools
+import re
+import ssl
+import threading
+from typing import Any, Callable, Dict, Iterable, Iterator, List, Mapping, Optional, Tuple, Union
+
+from .answers import _key_of_row, _value, _value_of_row
+from .arguments import (_addition, _amount, _ask, _authorization, _bytes, _condition, _content,
+                        _element, _entry_id, _entry_ids, _flag, _json, _limit, _matching, _names,
+                        _page_of_entries, _paging, _patch, _path, _quoted, _several, _shown,
+                        _snapshot_id, _timeout, _ttl, _urls)
+from .batches import _batch, _transact
+from .call import _Call
+from .cluster import _Cluster
+from .errors import NotFound, QuorateError, _recast
+from .following import Follower, _follow, _follow_changes, _follow_prefix, _follow_timeline
+from .limits import ELEMENTS_MAX, Key, PAGE, PATCH_TYPE, TIMEOUT
+from .lines import AnyLine
+from .lock import LOCK_SECONDS, Lock, _Lease
+from .pages import _entry, _items, _pages, _read_many
+from .requests import _Request, _about, _as_of, _listing
+from .results import Changes, Entry, OnReceipt, Value
+from .sender import _Sender, _UserSender
+from .updates import _update
+from .waits import _in_thread
+
+
+class Quorate:
+    """A client of one cluster.
+
+    urls     where proxies serve the API. Calls go to any one of them, and to the next if it fails
+    token    for proxies with an access file: sent as "Authorization: Bearer TOKEN"
+    cafile   for https: a file with the certificates of authorities, instead of the system's
+    cert     for https: the files of a certificate that says who asks, and of its key
+    timeout  for how many seconds a call is tried
+    fallback  the URLs of proxies that are farther away, for calls that those in `urls` cannot serve
+    headers  a function that returns further headers for each request, such as traceparent
+
+    Keys are text or bytes. What most calls take:
+
+    level       as in the HTTP reference, with its parameters or only those: "quorum", "w=2;dw=1",
+                "bounded;max-stale=2s", "strong;else=eventual;within=50ms", "eventual;w=2;sloppy"
+    snapshot    for a read, instead of a level: an id from take_snapshot()
+    timeout     overrides the client's timeout for this call
+    on_receipt  a function that is given the Receipt of the answer; of each, if there are several
+    """
+
+    def __init__(self, urls: Union[str, Iterable[str]], *, token: Optional[str] = None,
+                 cafile: Optional[str] = None, cert: Optional[Tuple[str, str]] = None,
+                 timeout: Optional[float] = TIMEOUT,
+                 fallback: Union[str, Iterable[str], None] = None,
+                 headers: Optional[Callable[[], Mapping[str, str]]] = None) -> None:
+        near, far = _urls("urls", urls), _urls("fallback", [] if fallback is None else fallback)
+        if not near:
+            raise ValueError("there must be the URL of at least one proxy")
+        if cafile == "" or isinstance(cert, str):
+            raise ValueError("cafile is the name of a file, and cert a pair of such names")
+        if headers is not None and not callable(headers):
+            raise TypeError(f"headers is of type {type(headers).__name__}, it should be a function")
+        context = None
+        if any(url.scheme == "https" for url in near + far):
+            context = ssl.create_default_context(cafile=cafile)
+            if cert:
+                context.load_cert_chain(*cert)
+        self._sender = _Sender(_Cluster(near + far, len(near), context),
+                               TIMEOUT if timeout is None else _timeout(timeout),
+                               _authorization(token), headers)
+
+    def __enter__(self) -> "Quorate":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Closes idle connections. The object can still be used."""
+        self._sender.cluster.close()
+
+    def session(self, token: Optional[str] = None) -> Session:
+        """Returns one user's session, which shares this client's connections. It continues from
+        the `token` of an earlier Session, in any process, or begins afresh. This sends nothing."""
+        return Session(self, token)
+
+    # Keys
+
+    def get(self, namespace: str, key: Key, *, level: Optional[str] = None,
+            snapshot: Optional[str] = None, timeout: Optional[float] = None,
+            on_receipt: OnReceipt = None) -> Value:
+        """Returns a key's value, or raises NotFound if it has none."""
+        request = _as_of(snapshot, _about("GET", "kv", namespace, key, level))
+        return _value(self._sender.read(request, self._sender.begin(timeout, on_receipt), key))
+
+    def get_many(self, namespace: str, keys: Iterable[str], *, level: Optional[str] = None,
+                 snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                 on_receipt: OnReceipt = None) -> List[Optional[Value]]:
+        """Returns the values of up to 1,000 keys in their order, with None for a key that has none.
+        Only a snapshot reads them all at the same moment."""
+        request = _Request("POST", _path("kv", namespace) + ":get", {"values": "bytes"},
+                           namespace=namespace, ask=_ask(level))
+        rows, receipt = _read_many(self._sender, _as_of(snapshot, request), _names("keys", keys),
+                                   self._sender.begin(timeout, on_receipt))
+        return [_value_of_row(row, row["etag"], receipt) if row["found"] else None for row in rows]
+
+    def put(self, namespace: str, key: Key, value: Union[bytes, str], *,
+            content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
+            if_match: Optional[str] = None, only_new: bool = False, level: Optional[str] = None,
+            idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+            on_receipt: OnReceipt = None) -> str:
+        """Writes a value, and returns its ETag. The value expires after `ttl` seconds. With
+        `if_match` it is written only if the current value has this ETag, and with `only_new` only
+        if there is no value. Otherwise this raises ConditionFailed."""
+        body, headers = _content(value, content_type)
+        request = _about("PUT", "kv", namespace, key, level, query=_ttl(ttl), body=body,
+                         headers={**headers, **_condition(if_match, only_new)})
+        call = self._sender.begin(timeout, on_receipt, idempotency_key)
+        return self._sender.write("put", request, call, key).headers.get("etag", "")
+
+    def delete(self, namespace: str, key: Key, *, if_match: Optional[str] = None,
+               level: Optional[str] = None, idempotency_key: Optional[str] = None,
+               timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> None:
+        """Deletes a key. This also succeeds if it has no value, unless `if_match` is given."""
+        request = _about("DELETE", "kv", namespace, key, level, headers=_condition(if_match, False))
+        call = self._sender.begin(timeout, on_receipt, idempotency_key)
+        self._sender.write("delete", request, call, key)
+
+    def patch(self, namespace: str, key: Key, document: Any, *, ttl: Union[float, str, None] = None,
+              if_match: Optional[str] = None, only_new: bool = False, level: Optional[str] = None,
+              idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+              on_receipt: OnReceipt = None) -> str:
+        """Changes a JSON value by a merge patch (RFC 7396), and returns the new ETag."""
+        request = _about("PATCH", "kv", namespace, key, level, query=_ttl(ttl),
+                         body=_patch(document),
+                         headers={**PATCH_TYPE, **_condition(if_match, only_new)})
+        call = self._sender.begin(timeout, on_receipt, idempotency_key)
+        return self._sender.write("patch", request, call, key).headers.get("etag", "")
+
+    def update(self, namespace: str, key: Key,
+               function: Callable[[Optional[Value]], Union[bytes, str]], *,
+               content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
+               idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+               on_receipt: OnReceipt = None) -> Optional[Value]:
+        """Replaces a value by what `function` makes of it, once, and returns the new Value. The
+        function gets the Value or None, and is called again if somebody else writes in between;
+        after the timeout that raises ConditionFailed. To write nothing, let it raise an exception.
+        The value keeps its content type and expiry, unless they are given; but each update can move
+        the expiry by as much as a request takes.
+
+        If an earlier call with this `idempotency_key` took effect, the result is the current Value
+        instead, or None if the key has since been deleted."""
+        call = self._sender.begin(timeout, on_receipt, idempotency_key)
+        return _update(self._sender, namespace, key, function, content_type, ttl, call)
+
+    def keys(self, namespace: str, prefix: Key = "", *, after: Optional[Key] = None,
+             limit: Optional[int] = None, level: Optional[str] = None,
+             snapshot: Optional[str] = None, timeout: Optional[float] = None,
+             on_receipt: OnReceipt = None) -> Iterator[str]:
+        """Yields the keys that begin with the prefix. With `after` or `limit` they are sorted, and
+        follow the key `after`. The timeout is for each page. Bytes that are not UTF-8 become
+        surrogates, as in file names, and such a key can be used as it is."""
+        listing = _as_of(snapshot, _listing(namespace, prefix, level, **_paging(after, limit)))
+        pages = _pages(self._sender, listing, self._sender.begin(timeout, on_receipt))
+        yield from itertools.islice(
+            (_key_of_row(row) for _, _, page in pages for row in page["keys"]), _limit(limit))
+
+    def items(self, namespace: str, prefix: Key = "", *, after: Optional[Key] = None,
+              limit: Optional[int] = None, level: Optional[str] = None,
+              snapshot: Optional[str] = None, timeout: Optional[float] = None,
+              on_receipt: OnReceipt = None) -> Iterator[Tuple[str, Value]]:
+        """Yields the keys that begin with the prefix, sorted, with their values. See keys()."""
+        listing = _listing(namespace, prefix, level, values="bytes", **_paging(after, limit))
+        call = self._sender.begin(timeout, on_receipt)
+        found = _items(self._sender, _as_of(snapshot, listing), call)
+        yield from itertools.islice(found, _limit(limit))
+
+    def delete_prefix(self, namespace: str, prefix: Key, *, level: Optional[str] = None,
+                      timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
+        """Deletes the keys that begin with the prefix, up to 1,000 with each request, at level
+        "quorum" at least. Returns how many; fewer if an answer was lost. The timeout is for each
+        request. After OutcomeUnknown, repeat the call."""
+        if not _bytes("the prefix", prefix):
+            raise ValueError("the prefix is empty, which would delete the whole namespace")
+        request = _Request("DELETE", _path("kv", namespace),
+                           {"prefix": _bytes("the prefix", prefix)}, namespace=namespace,
+                           ask=_ask(level), is_write=True)
+        return self._delete_all(request, prefix, self._sender.begin(timeout, on_receipt))
+
+    def _delete_all(self, request: _Request, name: Key, call: _Call) -> int:
+        count = 0
+        while True:
+            try:
+                piece = self._sender.write("deletion", request, call, name).json()
+            except QuorateError as error:
+                raise _recast(error, "unknown", f" {count} are deleted.") if count else error
+            count += piece["deleted"]
+            if not piece["more"]:
+                return count
+            call.restart()
+
+    # Following
+
+    def follow(self, namespace: str, key: Key, *, level: Optional[str] = None,
+               initial: bool = False, on_receipt: OnReceipt = None) -> Follower[Optional[Value]]:
+        """Yields the value, and then each newer one; None when it was deleted. It goes on until it
+        is closed, also when proxies and nodes fail and come back. Of changes that follow each other
+        quickly only the last one may appear. With `initial`, an absent key first yields None."""
+        return _follow(self._sender, namespace, key, level, initial, on_receipt)
+
+    def follow_prefix(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
+                      on_receipt: OnReceipt = None) -> Follower[Tuple[str, Optional[Value]]]:
+        """Yields each key that begins with the prefix, with its value, and then each change: the
+        key and its new value, or None when it was deleted. Otherwise like follow(), but by default
+        at level "quorum". For up to 10,000 keys; above 1,000, a change may take some seconds to
+        appear."""
+        return _follow_prefix(self._sender, namespace, prefix, level, on_receipt)
+
+    def follow_changes(self, namespace: str, prefix: Key = "", *, since: Optional[str] = None,
+                       on_receipt: OnReceipt = None) -> Follower[Changes]:
+        """Yields pages with all that begins with the prefix, and then with its changes, for any
+        number of keys. `since`: only the changes after a saved position, or after "now". A change
+        may be repeated, and a page may be empty. Raises PositionTooOld rather than miss a change.
+        Otherwise like follow()."""
+        return _follow_changes(self._sender, namespace, prefix, since, on_receipt)
+
+    # Counters
+
+    def add(self, namespace: str, name: Key, by: int = 1, *, min: Optional[int] = None,
+            max: Optional[int] = None, is_exact: Optional[bool] = None, level: Optional[str] = None,
+            ttl: Union[float, str, None] = None, if_match: Optional[str] = None,
+            idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+            on_receipt: OnReceipt = None) -> Optional[int]:
+        """Adds to a counter once, and returns the sum; None in namespaces of kind crdt, which do
+        not know it at once. If the sum would leave `min` or `max`, raises ConditionFailed. If the
+        addition creates the counter, that expires after `ttl` seconds. With if_match="*" it
+        creates none.
+
+        `is_exact=False` is cheaper, because nothing is remembered: then a lost answer raises
+        OutcomeUnknown, as it does with `else`."""
+        request = _about("POST", "counters", namespace, name, level, ":add",
+                         query=_ttl(ttl), body=_json(_addition(by, min, max)), headers={
+                             "Content-Type": "application/json", **_condition(if_match, False)})
+        call = self._sender.begin(timeout, on_receipt, idempotency_key)
+        answer = self._sender.write("add", request, call, name, _flag("is_exact", is_exact))
+        return int(answer.json()["value"]) if answer.body else None
+
+    def counter(self, namespace: str, name: Key, *, level: Optional[str] = None,
+                snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                on_receipt: OnReceipt = None) -> int:
+        """Returns the value of a counter, or 0 if nothing was added yet."""
+        request = _as_of(snapshot, _about("GET", "counters", namespace, name, level))
+        call = self._sender.begin(timeout, on_receipt)
+        try:
+            return int(self._sender.read(request, call, name).json()["value"])
+        except NotFound:
+            return 0
+
+    def get_counters(self, namespace: str, names: Iterable[str], *, level: Optional[str] = None,
+                     snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                     on_receipt: OnReceipt = None) -> List[int]:
+        """Like get_many(), for counters. One to which nothing was added yet is 0."""
+        request = _Request("POST", _path("counters", namespace) + ":get", namespace=namespace,
+                           ask=_ask(level))
+        rows, _ = _read_many(self._sender, _as_of(snapshot, request), _names("names", names),
+                             self._sender.begin(timeout, on_receipt))
+        return [row.get("value", 0) for row in rows]
+
+    def delete_counter(self, namespace: str, name: Key, *, level: Optional[str] = None,
+                       timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
+        """Deletes a counter, so that it restarts at 0. Returns 1, or 0 if there was none."""
+        return self._delete_all(_about("DELETE", "counters", namespace, name, level), name,
+                                self._sender.begin(timeout, on_receipt))
+
+    # Timelines and sets, in namespaces of kind crdt
+
+    def append(self, namespace: str, name: Key, value: Union[bytes, str], *,
+               content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
+               entry_id: Optional[str] = None, level: Optional[str] = None,
+               idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+               on_receipt: OnReceipt = None) -> str:
+        """Appends an entry to a timeline once, and returns its id. To copy or restore an entry,
+        pass its `entry_id`, so that it keeps its time and place."""
+        body, headers = _content(value, content_type)
+        query = {} if entry_id is None else {"id": _entry_id("entry_id", entry_id)}
+        request = _about("POST", "timelines", namespace, name, level,
+                         query={**_ttl(ttl), **query}, headers=headers, body=body)
+        call = self._sender.begin(timeout, on_receipt, idempotency_key)
+        return str(self._sender.write("append", request, call, name).json()["id"])
+
+    def entries(self, namespace: str, name: Key, *, before: Optional[str] = None,
+                after: Optional[str] = None, limit: Optional[int] = None,
+                level: Optional[str] = None, snapshot: Optional[str] = None,
+                timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[Entry]:
+        """Yields a timeline's entries, the newest first, up to `limit`. `before` and `after` take
+        an entry's id, and select older or newer entries. The timeout is for each page."""
+        query = _page_of_entries(limit, before, after)
+        request = _as_of(snapshot, _about("GET", "timelines", namespace, name, level, query=query))
+        call = self._sender.begin(timeout, on_receipt)
+        found = (_entry(self._sender, request, row, answer.receipt, call)
+                 for _, answer, page in _pages(self._sender, request, call, "before")
+                 for row in page["entries"])
+        yield from itertools.islice(filter(None, found), _limit(limit))
+
+    def merged_entries(self, namespace: str, names: Iterable[str], *, before: Optional[str] = None,
+                       after: Optional[str] = None, limit: Optional[int] = None,
+                       level: Optional[str] = None, snapshot: Optional[str] = None,
+                       cursor: Optional[str] = None, timeout: Optional[float] = None,
+                       on_receipt: OnReceipt = None) -> Iterator[Tuple[str, Entry]]:
+        """Yields the entries of up to 1,000 timelines as (name, entry), the newest first. For the
+        next page pass the last entry's `cursor`, since `before` would skip other entries with the
+        same id. Otherwise like entries()."""
+        texts = _names("names", names)
+        path, query = _path("timelines", namespace), _page_of_entries(limit, before, after)
+        if cursor is not None:
+            query["cursor"] = _matching("cursor", cursor, r"[0-9a-f]{32,64}\.[A-Za-z0-9_-]+",
+                                        "the cursor of a merged entry")
+        request = _as_of(snapshot, _Request(
+            "POST", path + ":merge", query, {"Content-Type": "application/json"},
+            _json({"names": texts}), namespace, _ask(level), names=texts))
+        call = self._sender.begin(timeout, on_receipt)
+
+        def found() -> Iterator[Tuple[str, Entry]]:
+            for _, answer, page in _pages(self._sender, request, call):
+                for row in page["entries"]:
+                    timeline = _Request("GET", f"{path}/{_quoted(row['timeline'])}",
+                                        namespace=namespace, ask=request.ask)
+                    entry = _entry(self._sender, timeline, row, answer.receipt, call)
+                    if entry:
+                        name = base64.urlsafe_b64encode(row["timeline"].encode()).decode()
+                        yield row["timeline"], dataclasses.replace(
+                            entry, cursor=f"{entry.id}.{name.rstrip('=')}")
+
+        if texts:
+            yield from itertools.islice(found(), _limit(limit))
+
+    def delete_entry(self, namespace: str, name: Key, id: str, *, level: Optional[str] = None,
+                     timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> None:
+        """Deletes an entry of a timeline. This also succeeds if there is no such entry."""
+        request = _about("DELETE", "timelines", namespace, name, level,
+                         "/entries/" + _entry_id("id", id))
+        self._sender.write("delete-entry", request, self._sender.begin(timeout, on_receipt), name)
+
+    def delete_timeline(self, namespace: str, name: Key, *, before: Optional[str] = None,
+                        keep: Optional[int] = None, level: Optional[str] = None,
+                        timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
+        """Deletes all entries, those older than the entry with the id `before`, or all but the
+        newest `keep`. Otherwise like delete_prefix()."""
+        query = _entry_ids(before=before)
+        if keep is not None:
+            if query or _amount("keep", keep) < 0:
+                raise ValueError(f"keep is {keep}, it should be 0 or more, and without before")
+            query["keep"] = str(keep)
+        return self._delete_all(_about("DELETE", "timelines", namespace, name, level, query=query),
+                                name, self._sender.begin(timeout, on_receipt))
+
+    def follow_timeline(self, namespace: str, name: Key, *, after: Optional[str] = None,
+                        level: Optional[str] = None, on_receipt: OnReceipt = None) \
+            -> Follower[Entry]:
+        """Yields the entries of a timeline, the oldest first, and then each new one. `after`: only
+        those newer than the entry with this id. Otherwise like follow_prefix(). An entry that
+        arrives late is still yielded, unless it is over 10 seconds and 50 entries behind."""
+        return _follow_timeline(self._sender, namespace, name, after, level, on_receipt)
+
+    def add_elements(self, namespace: str, name: Key, elements: Iterable[str], *,
+                     level: Optional[str] = None, timeout: Optional[float] = None,
+                     on_receipt: OnReceipt = None) -> None:
+        """Adds texts to a set. They are sent 256 at a time, and the timeout is for each request.
+        After OutcomeUnknown, repeat the call."""
+        self._change_set(_about("POST", "sets", namespace, name, level, ":add"), name, elements,
+                         self._sender.begin(timeout, on_receipt))
+
+    def remove_elements(self, namespace: str, name: Key, elements: Iterable[str], *,
+                        level: Optional[str] = None, timeout: Optional[float] = None,
+                        on_receipt: OnReceipt = None) -> None:
+        """Removes those of the texts that a read at this level finds in the set. Otherwise like
+        add_elements()."""
+        self._change_set(_about("POST", "sets", namespace, name, level, ":remove"), name, elements,
+                         self._sender.begin(timeout, on_receipt))
+
+    def _change_set(self, request: _Request, name: Key, elements: Iterable[str],
+                    call: _Call) -> None:
+        texts = [_element(element) for element in _several("elements", elements)]
+        for done in range(0, len(texts), ELEMENTS_MAX):
+            call.restart()
+            call.doubt = None
+            try:
+                self._sender.write("elements", dataclasses.replace(
+                    request, headers={"Content-Type": "application/json"},
+                    body=_json({"elements": texts[done:done + ELEMENTS_MAX]})), call, name)
+            except QuorateError as error:
+                if not done:
+                    raise
+                raise _recast(error, "unknown", f" The first {done} elements are done.") from None
+
+    def elements(self, namespace: str, name: Key, *, level: Optional[str] = None,
+                 snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                 on_receipt: OnReceipt = None) -> Iterator[str]:
+        """Yields the elements of a set. The timeout is for each page."""
+        request = _about("GET", "sets", namespace, name, level, query={"limit": str(PAGE)})
+        call = self._sender.begin(timeout, on_receipt)
+        for _, _, page in _pages(self._sender, _as_of(snapshot, request), call):
+            yield from page["elements"]
+
+    def has_element(self, namespace: str, name: Key, element: str, *, level: Optional[str] = None,
+                    snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                    on_receipt: OnReceipt = None) -> bool:
+        """Returns whether the text is in the set."""
+        request = _about("GET", "sets", namespace, name, level,
+                         "/elements/" + _quoted(_element(element)))
+        call = self._sender.begin(timeout, on_receipt)
+        try:
+            self._sender.read(_as_of(snapshot, request), call, name)
+        except NotFound:
+            return False
+        return True
+
+    def delete_set(self, namespace: str, name: Key, *, level: Optional[str] = None,
+                   timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
+        """Removes all elements. Otherwise like delete_prefix()."""
+        return self._delete_all(_about("DELETE", "sets", namespace, name, level), name,
+                                self._sender.begin(timeout, on_receipt))
+
+    # Snapshots
+
+    def take_snapshot(self, *, timeout: Optional[float] = None) -> str:
+        """Keeps all data as of this moment, and returns the id that reads name as `snapshot`. It
+        lasts until end_snapshot(), five minutes after its last use, or the restart of one of its
+        nodes; then reads raise NotApplied with the slug "snapshot-gone"."""
+        request = _Request("POST", "/v1/snapshots", is_timed=True)
+        return str(self._sender.read(request, self._sender.begin(timeout, None)).json()["id"])
+
+    def end_snapshot(self, snapshot_id: str, *, timeout: Optional[float] = None) -> None:
+        """Ends a snapshot. This also succeeds if it has already ended."""
+        request = _Request("DELETE", "/v1/snapshots/" + _snapshot_id(snapshot_id), is_timed=True)
+        self._sender.read(request, self._sender.begin(timeout, None))
+
+    # Batches
+
+    def batch(self, lines: Iterable[AnyLine], *, timeout: Optional[float] = None,
+              on_receipt: OnReceipt = None) -> List[Dict[str, Any]]:
+        """Sends many operations in a few requests. A line is a Line, or a dict as in the HTTP
+        reference, whose `value` may also be bytes. Answers are such dicts. Lines that fail for a
+        moment are sent again, and take effect once. A failed line raises nothing: its answer has
+        `status`, `outcome` and `problem`. If the outcome is unknown, the same line with the
+        answer's `idempotency-key` continues it. One key's lines keep their order, so a line is not
+        sent again once a later write of its key may have taken effect."""
+        return _batch(self._sender, lines, self._sender.begin(timeout, on_receipt))
+
+    def transaction(self, lines: Iterable[AnyLine], *, idempotency_key: Optional[str] = None,
+                    timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> List[Any]:
+        """Changes 2 to 16 keys of kind cas: all lines take effect, or none. Returns the result of
+        each Line, such as its ETag or sum; that is None if the call is repeated after a day and the
+        key has forgotten it. A dict gets a dict, as in a batch. If a condition or bound does not
+        hold, raises ConditionFailed with `failed_line`. If all lines are `get`, they show the
+        values as of one moment."""
+        call = self._sender.begin(timeout, on_receipt, idempotency_key)
+        return _transact(self._sender, lines, call)
+
+    transfer = transaction  # its name in earlier releases
+
+    # Locks
+
+    @contextlib.contextmanager
+    def lock(self, namespace: str, key: Key, *, ttl: Union[float, str, None] = LOCK_SECONDS,
+             wait: Optional[float] = None) -> Iterator[Lock]:
+        """Holds a lock, in a namespace of kind cas, for the length of a `with` block. It is renewed
+        in the background, and passes on `ttl` seconds after its holder has died or stalled. If it
+        is not free within `wait` seconds, this raises ConditionFailed; None waits for ever. The key
+        must not be used for data."""
+        lost = threading.Event()
+        lease = _Lease(self._sender, namespace, key, ttl, wait, lost.set)
+        try:
+            try:
+                lease.take()
+                _in_thread(contextvars.copy_context().run, lease.renew)
+                yield Lock(lease, lost)
+            finally:
+                lease.release(lease.patience())
+        finally:
+            # An outage or a KeyboardInterrupt may have cut the release short.
+            if not lease.is_over:
+                with contextlib.suppress(RuntimeError):  # no thread can start any more
+                    _in_thread(contextvars.copy_context().run, lease.give_back)
+
+
+class Session(Quorate):
+    """One user's session, from Quorate.session(). If its token is damaged or refused, it begins
+    afresh and sets `was_reset`: reads may then miss what the user wrote before."""
+
+    def __init__(self, client: Quorate, token: Optional[str]) -> None:
+        if token is not None and not isinstance(token, str):
+            raise TypeError(f"the token is {_shown(token)}, it should be a text or None")
+        vars(self).update(vars(client))
+        tokens = token.split(".", PAGE) if token else []
+        is_damaged = not all(re.fullmatch("[A-Za-z0-9_-]{20,256}", one) for one in tokens)
+        self._sender = _UserSender(client._sender, [] if is_damaged else tokens)
+        self.was_reset = is_damaged
+
+    @property
+    def was_reset(self) -> bool:
+        return self._sender.session.was_reset
+
+    @was_reset.setter
+    def was_reset(self, value: bool) -> None:
+        self._sender.session.was_reset = value
+
+    @property
+    def token(self) -> str:
+        """The text from which Quorate.session() continues. Read it once the calls have returned:
+        it then fits a cookie, without quoting."""
+        return ".".join(self._sender.session.tokens.texts)
+
+    def close(self) -> None:
+        """Does nothing, since the connections belong to the client."""

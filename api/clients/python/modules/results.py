@@ -1,0 +1,150 @@
+"""What calls return: receipts, values and entries."""
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import functools
+import json
+import re
+from typing import Any, Callable, List, Mapping, Optional, Tuple, Type, Union
+
+from .limits import LEVELS, PAGE, _T
+
+OnReceipt = Optional[Callable[["Receipt"], object]]
+
+
+@dataclasses.dataclass(frozen=True)
+class Receipt:
+    """The replicas' confirmation, with the members of the header Consistency-Receipt.
+    `level` is None if the level was not reached. `bound` is in seconds."""
+
+    level: Optional[str] = None
+    asked: Optional[str] = None
+    n: int = 0
+    r: Optional[int] = None
+    w: Optional[int] = None
+    dw: Optional[int] = None
+    replies: int = 0
+    acks: int = 0
+    disk: int = 0
+    rtt: int = 0
+    hedges: int = 0
+    hints: int = 0
+    epoch: int = 0
+    version: Optional[str] = None
+    bound: Optional[float] = None
+    stable: bool = False
+    repaired: bool = False
+    superseded: bool = False
+    sloppy: bool = False
+    replicas: Tuple[str, ...] = ()
+    zones: Tuple[str, ...] = ()
+    snapshot: Optional[str] = None
+    namespace: Optional[int] = None
+
+    @property
+    def fell_back(self) -> bool:
+        """Returns whether the answer has a weaker level than was asked for, as `else` allows."""
+        return self.asked in LEVELS and self.level in LEVELS[:LEVELS.index(self.asked)]
+
+    @classmethod
+    def parse(cls, text: str) -> Receipt:
+        """Parses the header, or the member "consistency-receipt" of a line's answer."""
+        # Receipts mostly differ only in their version, so the rest is parsed once.
+        before, _, rest = text.partition(', version="')
+        version, _, after = rest.partition('"')
+        receipt = _made(cls, _members_of_receipt(before + after))
+        if rest:
+            vars(receipt)["version"] = version
+        return receipt
+
+
+@dataclasses.dataclass(frozen=True)
+class Value:
+    """A key's value. `ttl` is the number of seconds until it expires, or None if it never does.
+    `receipt` belongs to the read, or to the page of the listing that had the value."""
+
+    value: bytes
+    etag: str
+    content_type: Optional[str] = None
+    ttl: Optional[float] = None
+    receipt: Optional[Receipt] = dataclasses.field(default=None, compare=False, repr=False)
+
+    @property
+    def text(self) -> str:
+        return self.value.decode()
+
+    def json(self) -> Any:
+        return json.loads(self.value)
+
+
+@dataclasses.dataclass(frozen=True)
+class Entry(Value):
+    """A value in a timeline. Later entries have greater ids. An entry from merged_entries() has a
+    `cursor`, with which a later call continues after it."""
+
+    id: str = ""
+    cursor: Optional[str] = dataclasses.field(default=None, compare=False, repr=False)
+
+    @property
+    def time(self) -> datetime.datetime:
+        """Returns when the entry was appended, by the clock of the proxy."""
+        return datetime.datetime.fromtimestamp(_seconds_of_id(self.id), datetime.timezone.utc)
+
+
+@dataclasses.dataclass(frozen=True)
+class Change:
+    """The new state of something. `value` is None if it is gone; otherwise it depends on `kind`:
+
+    "key"       the Value. No change follows when it expires, so heed its `ttl`
+    "timeline"  the Entry whose id is `member`
+    "set"       the element, which is also `member`
+    "counter"   the sum, in a namespace of kind crdt
+    """
+
+    kind: str
+    name: str
+    member: Optional[str]
+    value: Union[Value, str, int, None]
+
+
+@dataclasses.dataclass(frozen=True)
+class Changes:
+    """A page of changes. Save `position` after handling them; it is None during the first listing.
+    If it is `complete`, you have seen every write that was on a quorum before it was requested."""
+
+    changes: List[Change]
+    position: Optional[str]
+    complete: bool
+
+
+def _made(kind: Type[_T], fields: Mapping[str, Any]) -> _T:
+    """Makes a frozen dataclass in a fraction of the time that its constructor takes."""
+    made = object.__new__(kind)
+    vars(made).update(fields)
+    return made
+
+
+@functools.lru_cache(maxsize=PAGE)
+def _members_of_receipt(text: str) -> Mapping[str, Any]:
+    members = dataclasses.asdict(Receipt())
+    for name, value in re.findall(r'([a-z]+)(?:=(\([^)]*\)|[^,]*))?', text):
+        if name not in members:
+            continue
+        if value.startswith("("):
+            members[name] = tuple(re.findall(r'"([^"]*)"', value))
+        elif value in ("", "?0", "?1"):
+            members[name] = value != "?0"
+        else:
+            members[name] = int(value) if value.isdigit() else value.strip('"')
+    if members["bound"] is not None:
+        members["bound"] /= 1000
+    return members
+
+
+def _receipt(text: Optional[str]) -> Optional[Receipt]:
+    return Receipt.parse(text) if text else None
+
+
+def _seconds_of_id(entry_id: str) -> float:
+    return int(entry_id[:12], 16) / 1000
