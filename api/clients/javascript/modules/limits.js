@@ -1,6 +1,6 @@
 // The limits and terms that several modules share.
 
-export const LOOK = 50; // how often a request that waits looks at the result of that
+export const LOOK = 50; // how often a request that waits checks whether its proxy is silent
 export const SLOW = 100; // an answer that takes this long makes the client compare its proxy with another
 export const PROBE_TIMEOUT = 2000;
 export const TIMER_MAX = 2 ** 31 - 1; // setTimeout() treats anything longer as 1 ms
@@ -10,6 +10,7 @@ export const HEADER_TOKENS = 16; // session tokens in one request: 4 KB, half of
 export const PAGE = 1000; // keys, entries or elements
 export const BATCH_LINES = 256, BATCH_LENGTH = 2 * 1024 * 1024; // the limits of one batch request
 export const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // elements in one request, and bytes in one element
+
 export const LEVELS = ['eventual', 'session', 'bounded', 'quorum', 'strong', 'all']; // the weakest first
 export const UNITS = { ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000 };
 // These are the longest durations allowed.
