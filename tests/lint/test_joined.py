@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each client library's single file is what api/clients/join makes of its modules."""
+"""Each client library's single file is what api/clients/join.py makes of its modules."""
 import pathlib
 import shutil
 import subprocess
@@ -11,7 +11,7 @@ CLIENTS = pathlib.Path(__file__).resolve().parents[2] / "api" / "clients"
 
 
 def check(folder):
-    run = subprocess.run([sys.executable, folder / "join", "--check"], capture_output=True,
+    run = subprocess.run([sys.executable, folder / "join.py", "--check"], capture_output=True,
                          text=True, check=False)
     return run.returncode, run.stderr
 
