@@ -45,7 +45,8 @@ struct change {
     enum quo_verdict verdict; /* WRITTEN, until a step goes wrong */
     enum quo_status refusal;
     struct quo_receipt receipt, failed;
-    uint8_t looked; /* round trips until the dots of an element were known */
+    struct quo_receipt seen; /* A session also relies on the deletes that its removal has met. */
+    uint8_t looked;          /* round trips until the dots of an element were known */
     size_t name_len;
     uint8_t bytes[]; /* name, elements */
 };
@@ -74,6 +75,8 @@ static void finish(struct change *c)
         quo_job_fail(&response, c->verdict,
                      c->has_effect || c->may_have_effect ? QUO_UNKNOWN : QUO_NOT_APPLIED,
                      c->refusal);
+    } else if (c->seen.n != 0) {
+        quo_receipt_join_seen(&response.receipt, &c->seen);
     }
     quo_receipt_count(&response.receipt.round_trips, c->looked);
     response.receipt.level = quo_job_level(&c->want, &response.receipt);
@@ -276,6 +279,8 @@ static void on_dots(void *context, const struct quo_scan_answer *page)
         return;
     }
     c->looked = QUO_MAX(c->looked, page->receipt.round_trips);
+    if (page->receipt.level == QUO_LEVEL_SESSION)
+        quo_job_beside(&c->seen, &page->receipt);
     /* That nothing had to be written is a fact of the replicas that showed nothing. */
     if (page->count == 0 && !element->was_there && c->receipt.n == 0) {
         c->receipt = page->receipt;

@@ -309,6 +309,7 @@ class Outages(ClusterTest):
         wait_until(lambda: ask("GET", "untouched", "r=2").body == b"2", 150, "the adoption")
 
     def test_a_session_needs_all_replicas_only_until_they_are_compared(self):
+        """This is what is left if its proxy has crashed before reporting."""
         self.client.put(self.prefix, "x", "level=all")
         self.session.get("none")
         self.session.get(self.prefix, "level=eventual")
@@ -332,9 +333,11 @@ class Outages(ClusterTest):
 
 
 def backdated(token, minutes):
-    """Returns the token as if its session had met its weak versions so much earlier."""
+    """Returns the token as if its session had met its weak versions so much earlier, through
+    a proxy that never reports on them."""
     raw = bytearray(base64.urlsafe_b64decode(token + "==")[:-16])
     raw[46:48] = ((int.from_bytes(raw[46:48], "big") - 1 - minutes) % 65535 + 1).to_bytes(2, "big")
+    raw[66:71] = bytes(5)
     signed = raw + hmac.digest(SECRET, raw, "sha256")[:16]
     return base64.urlsafe_b64encode(signed).decode().rstrip("=")
 

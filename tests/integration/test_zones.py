@@ -143,9 +143,10 @@ class Sessions(ZonesTest):
             self.assertEqual(self.ask("PUT", key, body=key).status, 204)
         self.assert_reads_stay()
         self.assertEqual(self.ask("GET", "absent").receipt["replies"], 1)
-        # A proxy that knows of no homes takes the token, and needs all replicas.
+        # A proxy that knows of no homes takes the token, and needs at least a quorum.
         answer = self.ask("GET", self.keys[0], self.cluster.client(1))
-        self.assertEqual((answer.status, answer.receipt["replies"]), (200, 3), answer)
+        self.assertEqual((answer.status, answer.body), (200, self.keys[0].encode()), answer)
+        self.assertGreaterEqual(answer.receipt["replies"], 2, answer)
 
         self.token = None
         self.zones["c"][0].kill()
@@ -167,10 +168,18 @@ class Sessions(ZonesTest):
         self.zones["b"][0].start()
         wait_until(lambda: self.client.get("absent", "r=2").status == 404, 30, "zone b is back")
 
-        # What the session has seen may be on the node of its own zone alone.
+        # With its own zone, the session has lost the majority too.
+        wait_until(lambda: self.cluster.proxies[0].metric("quo_session_unconfirmed_seconds") == 0,
+                   30, "zone b has all that the session has seen")
         self.zones["a"][0].kill()
-        self.assertEqual(self.ask("GET", self.keys[0]).slug, "session-unsatisfied")
-        self.assertEqual(self.send("GET", "/v1/sets/social/s").slug, "session-unsatisfied")
+        self.assertEqual(self.ask("GET", self.keys[0]).status, 503)
+        self.assertEqual(self.send("GET", "/v1/sets/social/s").status, 503)
+
+        self.zones["c"][0].start()
+        wait_until(lambda: self.client.get("absent", "r=2").status == 404, 30, "zone c is back")
+        self.assertEqual([self.ask("GET", key).body.decode() for key in self.keys], self.keys)
+        self.assertEqual(self.send("GET", "/v1/sets/social/s").json["elements"], ["ada"])
+        self.assertEqual([one["id"] for one in self.send("GET", timeline).json["entries"]], [entry])
 
 
 class Names(ZonesTest):

@@ -290,6 +290,18 @@ static void add_gauge(struct quo_text *text, const char *name, const char *help,
     quo_metric_value(text, name, "", value);
 }
 
+static uint64_t oldest_unconfirmed_us(const struct quo_http_sources *sources)
+{
+    uint64_t oldest_us = 0;
+
+    for (uint32_t i = 0; i < sources->loops; i++) {
+        const uint64_t age_us = quo_counted(&sources->at[i].service->unconfirmed_us);
+
+        oldest_us = QUO_MAX(oldest_us, age_us);
+    }
+    return oldest_us;
+}
+
 static void add_proxy_gauges(const struct quo_http_sources *sources, struct quo_text *text)
 {
     /* The counts of ends are read before those of beginnings, so that no difference is negative. */
@@ -306,6 +318,10 @@ static void add_proxy_gauges(const struct quo_http_sources *sources, struct quo_
     add_gauge(text, "quo_http_requests_waiting", "Requests that are waiting for their response.",
               sum_counter_over_loops(sources, HTTP(requests), 0) - ended +
                   sum_counter_over_loops(sources, HTTP(uploads_waiting), 0));
+    add_gauge(text, "quo_session_unconfirmed_seconds",
+              "Age of the oldest version that a session has seen, and that no quorum is known to "
+              "have, rounded up; 0 if there is none.",
+              (oldest_unconfirmed_us(sources) + 999999) / 1000000);
     add_gauge(text, "quo_partitions_lacking_quorum",
               "Partitions in which strong operations of some namespace would fail now.",
               quo_http_count_no_quorum_partitions(sources));

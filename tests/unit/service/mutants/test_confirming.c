@@ -1,0 +1,236 @@
+/* What a proxy does after it has shown a session something that only one replica may have. */
+#include "tests/unit/service/collection_world.h"
+
+#include "proxy/http/common/session.h"
+#include "proxy/service/state.h"
+#include "quorate/testpoints.h"
+
+#define HOME 0 /* This node is in the zone of the session's proxy. */
+#define STRANGER 1
+#define MINUTE_MS UINT64_C(60000)
+
+static struct world w;
+static struct quo_shared_reports reports;
+static struct quo_service *service;
+static struct quo_token token;
+static struct cw_page page;
+
+static int setup(void **state)
+{
+    (void)state;
+    cw_init(&w, 1);
+    quo_service_free(w.services[0].service);
+    for (uint32_t i = 0; i < w.map.node_count; i++)
+        w.map.nodes[i].zone[0] = (char)('a' + i);
+    w.services[0].zone = "a";
+    w.services[0].reports = memset(&reports, 0, sizeof reports);
+    world_start(&w, 0, 0);
+    service = w.services[0].service;
+    token = (struct quo_token){0};
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    world_free(&w);
+    return 0;
+}
+
+AROUND_EACH_TEST(setup, teardown);
+
+static void set_distance(uint32_t us)
+{
+    for (uint32_t i = 0; i < WORLD_REPLICAS; i++)
+        service->liveness.peers[i].distance = (struct quo_distance){us, us};
+}
+
+static void lose_node(uint64_t node)
+{
+    w.replicas[node].is_down = true;
+    service->transport->events->on_down(service->transport->receiver, node);
+}
+
+static void append_posts(int count, bool is_only_at_home)
+{
+    struct cw_appended appended;
+
+    w.replicas[1].is_down = w.replicas[2].is_down = is_only_at_home;
+    while (count-- > 0) {
+        cw_append(&w, STRANGER, "post", 0, QUO_LEVEL_EVENTUAL, &appended);
+        world_run(&w);
+        assert_int_equal(appended.verdict, QUO_VERDICT_WRITTEN);
+    }
+    w.replicas[1].is_down = w.replicas[2].is_down = false;
+}
+
+/* Returns as soon as the page is there, so nothing has happened in the background yet. */
+static void read_page(uint32_t distance_us)
+{
+    struct quo_page_request request = {.ns = w.map.namespaces,
+                                       .name = quo_slice_of("t"),
+                                       .limit = 500,
+                                       .consistency = cw_want(&w, QUO_LEVEL_SESSION, false)};
+
+    set_distance(distance_us);
+    quo_session_apply_to_job(&token, request.ns, &request.consistency);
+    page.calls = 0;
+    assert_int_equal(quo_service_page(service, &request, cw_on_page, &page, &page.job), QUO_OK);
+    for (world_end_turn(&w); page.calls == 0;) {
+        if (w.count > 0)
+            world_deliver(&w, 0);
+        else
+            world_wait(&w, 1);
+    }
+    assert_int_equal(page.verdict, QUO_VERDICT_FOUND);
+    quo_session_record_page(&token, page.verdict, &page.receipt);
+}
+
+static void read_local_page(void)
+{
+    read_page(30000);
+}
+
+static bool is_firm_after(uint32_t ms)
+{
+    world_pass(&w, ms);
+    (void)quo_service_relieve_token(service, &token);
+    return !quo_token_is_weak(&token);
+}
+
+TEST(one_scan_confirms_a_local_page_for_all_who_read_it)
+{
+    append_posts(20, false);
+    read_local_page();
+    assert_int_equal(page.receipt.replies, 1);
+    assert_false(is_firm_after(0));
+    assert_int_not_equal(service->windows.used, 0);
+    assert_true(is_firm_after(50));
+    token = (struct quo_token){0};
+    read_local_page();
+    assert_true(is_firm_after(0));
+    assert_int_equal(WORLD_COUNTED(&w, 0, confirm_scans), 1);
+    assert_int_equal(WORLD_COUNTED(&w, 0, confirm_reads), 0);
+    assert_int_equal(WORLD_COUNTED(&w, 0, scan_verdicts[QUO_VERDICT_FOUND]), 2);
+    assert_int_equal(service->windows.used, 0);
+}
+
+TEST(with_a_near_quorum_a_page_is_firm_when_it_is_answered)
+{
+    append_posts(2, true);
+    read_page(100);
+    assert_int_equal(page.count, 2);
+    assert_false(quo_token_is_weak(&token));
+    assert_true(w.replicas[1].count >= 2 || w.replicas[2].count >= 2);
+    quo_mutant_planted = QUO_MUTANT_PAGE_LEFT_WEAK;
+    append_posts(1, true);
+    read_page(100);
+    assert_true(quo_token_is_weak(&token));
+}
+
+TEST(a_page_does_without_a_home_that_is_silent)
+{
+    append_posts(1, false);
+    read_local_page();
+    assert_true(is_firm_after(200));
+    w.replicas[HOME].is_down = true;
+    read_local_page();
+    assert_int_equal(page.count, 1);
+    assert_int_equal(page.receipt.replies, 2);
+}
+
+TEST(in_a_full_window_only_a_few_reads_run_but_all_get_their_turn)
+{
+    const struct quo_fair_item flood = {.cost = 16u << 20};
+
+    append_posts(200, true);
+    quo_windows_reserve_room(&service->windows, &flood);
+    read_local_page();
+    world_wait(&w, 100);
+    assert_int_equal(service->confirms.lanes[0].reads, 32);
+    assert_true(is_firm_after(100));
+    assert_int_equal(service->windows.used, flood.cost);
+    assert_int_equal(WORLD_COUNTED(&w, 0, verdicts[0][QUO_LEVEL_STRONG][QUO_VERDICT_FOUND]), 0);
+}
+
+static void acknowledge_reports(uint64_t node)
+{
+    const struct quo_msg_confirmed message = {.known = reports.ledger.table.revision};
+    uint8_t body[32];
+    const struct quo_frame frame = {QUO_MESSAGE_CONFIRMED, 0,
+                                    quo_slice(body, quo_msg_confirmed_size(&message))};
+
+    quo_msg_confirmed_encode(&message, body);
+    service->transport->events->on_frame(service->transport->receiver, node, &frame);
+}
+
+TEST(a_request_waits_only_for_a_report_that_is_due)
+{
+    append_posts(1, true);
+    read_local_page();
+    assert_false(quo_service_relieve_token(service, &token));
+    lose_node(HOME);
+    assert_true(quo_service_relieve_token(service, &token));
+    assert_false(is_firm_after(1600));
+    assert_true(quo_service_relieve_token(service, &token));
+    acknowledge_reports(1);
+    assert_false(quo_service_relieve_token(service, &token));
+    assert_true(WORLD_COUNTED(&w, 0, unconfirmed_us) > 1500000);
+    assert_true(WORLD_COUNTED(&w, 0, confirm_failures) > 0);
+}
+
+TEST(a_proxy_stops_once_the_nodes_have_its_last_report)
+{
+    assert_true(quo_service_finish_confirming(service));
+    append_posts(1, true);
+    read_local_page();
+    assert_true(is_firm_after(200));
+    for (uint64_t node = 0; node < WORLD_REPLICAS; node++) {
+        assert_false(quo_service_finish_confirming(service));
+        acknowledge_reports(node);
+    }
+    assert_true(quo_service_finish_confirming(service));
+}
+
+TEST(a_proxy_that_cannot_confirm_stops_after_two_seconds)
+{
+    append_posts(1, true);
+    read_local_page();
+    w.replicas[1].is_down = w.replicas[2].is_down = true;
+    assert_false(quo_service_finish_confirming(service));
+    world_pass(&w, 2000);
+    assert_true(quo_service_finish_confirming(service));
+    world_pass(&w, 1000);
+    assert_int_equal(quo_service_in_flight(service), 0);
+}
+
+/* The token goes to a client and back first. */
+static bool is_at_home_by(uint64_t equal_ms)
+{
+    const struct quo_token_secret secret = {.size = 16};
+    char text[QUO_TOKEN_TEXT_MAX + 1];
+    struct quo_token back;
+
+    assert_int_equal(quo_token_encode(&token, &secret, text), QUO_OK);
+    assert_int_equal(quo_token_decode(quo_slice_of(text), &secret, &back), QUO_OK);
+    quo_token_make_firm(&back, equal_ms, equal_ms + 1);
+    return back.low_away == 0;
+}
+
+TEST(a_session_comes_home_once_all_replicas_have_been_equal)
+{
+    quo_token_cover(&token, 1, true, 7);
+    for (uint64_t minute = 30000000; minute < 30000130; minute++) {
+        const uint64_t at_ms = minute * MINUTE_MS, end_ms = at_ms + MINUTE_MS + QUO_SKEW_MAX_MS;
+
+        quo_token_cover(&token, 1, true, minute % 2 * minute);
+        assert_false(is_at_home_by(end_ms + 1));
+        quo_token_stamp(&token, at_ms);
+        assert_false(is_at_home_by(at_ms - MINUTE_MS));
+        assert_false(is_at_home_by(end_ms));
+        assert_true(is_at_home_by(end_ms + 1));
+    }
+    quo_mutant_planted = QUO_MUTANT_AWAY_ENDS_EARLY;
+    assert_true(is_at_home_by(0));
+}
