@@ -126,6 +126,23 @@ class Close(RegionsTest):
             self.assertEqual(ask(self.start.port, "PUT", counter + "?ttl=300ms", "5").status, 204)
         self.assertEqual(victims, [])
 
+    def test_a_session_that_is_lost_with_its_region_is_begun_again(self) -> None:
+        ports, key = [self.serve(UVICORN, 1), self.serve(EXPRESS, 1)], "/v1/kv/social/profile%2Fada"
+
+        def is_on_all_nodes() -> bool:
+            return bool(ask(self.start.port, "PUT", key + "?level=all", "old").status == 204)
+
+        def read(number: int) -> None:
+            answer = ask(ports[number], "GET", "/profile/ada", None, f"q={token}")
+            self.assertEqual((answer.status, answer.body), (200, b"old"))
+            self.assertRegex(answer.headers["Set-Cookie"], r'^q=("")?;')
+
+        wait_until(is_on_all_nodes, 60, "all regions are connected")
+        self.start.run("cut", "a")
+        self.addCleanup(self.start.run, "heal")
+        token = ask(self.start.port, "PUT", key + "?level=session", "new").headers["Session-Token"]
+        in_threads(read, 2)
+
     def test_a_stop_ends_the_relay_and_a_start_reconnects(self) -> None:
         for words, text in (("cut b", "cut off"), ("status --regions", "region b, cut off"),
                             ("restart proxy-2 --regions", "runs, but its region is cut off"),

@@ -1,4 +1,4 @@
-/* A profile that its user never sees out of date, and a rate limit, on any number of servers.
+/* A profile whose user sees their own changes, and a rate limit, on any number of servers.
  *
  *     node app.mjs [PORT] */
 import { createRequire } from 'node:module';
@@ -20,10 +20,16 @@ app.put('/profile/:name', express.raw({ type: () => true }), (request, response,
         .then(() => response.cookie('q', user.token, { httpOnly: true }).sendStatus(204), next);
 });
 
-app.get('/profile/:name', (request, response, next) =>
-    sessionOf(request).get('social', `profile/${request.params.name}`, { level: 'session' }).then(
-        (found) => response.type('text').send(found.text()),
-        (error) => error instanceof NotFound ? response.sendStatus(404) : next(error)));
+app.get('/profile/:name', (request, response, next) => {
+    const read = (user) => user.get('social', `profile/${request.params.name}`, { level: 'session' });
+    read(sessionOf(request)).catch((error) => {
+        if (error.slug !== 'session-unsatisfied') throw error;
+        // The user's last write may be only on a machine that is gone, so a new session begins.
+        response.clearCookie('q');
+        return read(q.session());
+    }).then((found) => response.type('text').send(found.text()),
+        (error) => error instanceof NotFound ? response.sendStatus(404) : next(error));
+});
 
 app.post('/login/:name', (request, response, next) =>
     q.add('bank', `logins/${request.params.name}`, 1, { max: LOGINS, ttl: LOGIN_WINDOW }).then(

@@ -1,13 +1,14 @@
-"""A profile that its user never sees out of date, and a rate limit, on any number of servers."""
+"""A profile whose user sees their own changes, and a rate limit, on any number of servers."""
 import math
 import os
+from typing import Optional
 
 from starlette.applications import Starlette
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.routing import Route
 
-from quorate import AsyncQuorate, ConditionFailed, NotFound
+from quorate import AsyncQuorate, ConditionFailed, NotApplied, NotFound
 
 LOGINS, WINDOW = 5, os.environ.get("LOGIN_WINDOW", "1m")
 near, *far = os.environ.get("QUORATE_URL", "http://127.0.0.1:8080").split(",")
@@ -22,13 +23,24 @@ async def write_profile(request: Request) -> Response:
     return response
 
 
-async def read_profile(request: Request) -> Response:
-    user = q.session(request.cookies.get("q"))
+async def show_profile(name: str, token: Optional[str]) -> Response:
     try:
-        found = await user.get("social", f"profile/{request.path_params['name']}", level="session")
+        found = await q.session(token).get("social", f"profile/{name}", level="session")
     except NotFound:
         return Response(status_code=404)
     return PlainTextResponse(found.value)
+
+
+async def read_profile(request: Request) -> Response:
+    try:
+        return await show_profile(request.path_params["name"], request.cookies.get("q"))
+    except NotApplied as error:
+        if error.slug != "session-unsatisfied":
+            raise
+    # The user's last write may be only on a machine that is gone, so a new session begins.
+    response = await show_profile(request.path_params["name"], None)
+    response.delete_cookie("q")
+    return response
 
 
 async def log_in(request: Request) -> Response:
