@@ -1,5 +1,6 @@
 """With tests/run --stutter, one node after the other is paused for a moment. That is everyday life
 for a cluster, and shows which tests demand one of several allowed answers."""
+import itertools
 import os
 import random
 import signal
@@ -8,10 +9,12 @@ import unittest
 from typing import Any, Callable
 
 import beat
+from chance import drawn
 
 IS_ON = "QUORATE_STUTTER" in os.environ
 PAUSE_SECONDS = 0.02, 0.2
 GAP_SECONDS = 0.005
+CLUSTERS = itertools.count()  # Each cluster of a file draws other pauses.
 
 
 def exempt(why: str) -> Callable[[Any], Any]:
@@ -35,19 +38,20 @@ class Stutter:
             self._thread.join()
 
     def _run(self) -> None:
+        chance = drawn(f"stutter {next(CLUSTERS)}")
         while not self._has_ended.is_set():
             with beat.steering:
-                self._pause_one()
+                self._pause_one(chance)
             beat.sleep_meanwhile(GAP_SECONDS)
 
-    def _pause_one(self) -> None:
+    def _pause_one(self, chance: random.Random) -> None:
         """While the test keeps a node away, a second one would make an outage of it. So would
         pausing a lone node all the time, which therefore gets no more turns than one of three."""
         if beat.is_standing() or not all(node.is_running() and not node.is_paused
                                          for node in self.nodes):
             return
-        number = random.randrange(max(len(self.nodes), 3))
-        seconds = random.uniform(*PAUSE_SECONDS)
+        number = chance.randrange(max(len(self.nodes), 3))
+        seconds = chance.uniform(*PAUSE_SECONDS)
         if number >= len(self.nodes):
             beat.sleep_meanwhile(seconds)
             return
