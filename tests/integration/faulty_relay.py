@@ -51,6 +51,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             time.sleep(self.server.delay)
         is_aside = self.command == "OPTIONS" or self.path == "/livez"
         fault = None if is_aside else self.server.take_fault(self)
+        with self.server.lock:
+            self.server.lines += body.count(b"\n") or 1
         self.close_connection = fault not in (None, "interim")
         if fault == "interim":
             self.wfile.write(b"HTTP/1.1 102 -\r\n\r\nHTTP/1.1 103 -\r\nLink: </a>\r\n\r\n")
@@ -118,6 +120,7 @@ class FaultyRelay(http.server.ThreadingHTTPServer):
         """What happens to the next requests, and to all after them; None: nothing."""
         self.faults, self.then = list(faults), then
         self.requests: list[str] = []
+        self.lines = 0  # A request that is no batch counts as one.
 
     def take_fault(self, request: _Handler) -> str | None:
         with self.lock:

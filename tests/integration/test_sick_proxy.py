@@ -7,7 +7,6 @@ import threading
 import time
 import unittest
 
-import event_loop
 import javascript
 from client_cases import LONG
 from cluster import ClusterTest, Threads, wait_until
@@ -18,14 +17,18 @@ from javascript import quorate
 class Python(ClusterTest):
     options = {"nodes": 1, "proxies": 2}
 
-    def make(self, urls):
-        return quorate.Quorate(urls, timeout=LONG)
+    def make(self, urls, **options):
+        return quorate.Quorate(urls, **options)
+
+    def take_lock(self, q):
+        with q.lock("bank", self.prefix):
+            pass
 
     def setUp(self):
         """The relays show which proxy the client has chosen, and that one falls sick."""
         super().setUp()
         relays = [FaultyRelay(proxy.http_port) for proxy in self.cluster.proxies]
-        self.q, self.sum = self.make([relay.url for relay in relays]), 0
+        self.q, self.sum = self.make([relay.url for relay in relays], timeout=LONG), 0
         for one in *relays, self.q:
             self.addCleanup(one.close)
         self.add()
@@ -47,6 +50,18 @@ class Python(ClusterTest):
         self.addCleanup(self.proxy.resume)
         self.add()
         self.assertTrue(self.has_left())
+
+    def test_the_waiter_for_a_lock_leaves_a_frozen_proxy(self):
+        """After its first wait, too little of the timeout is left for another one."""
+        judge = self.enterContext(quorate.Quorate(self.other.url, timeout=LONG))
+        judge.put("bank", self.prefix, "held with curl", ttl=3600)
+        q = self.make(self.first.url, fallback=self.other.url, timeout=4)
+        self.addCleanup(q.close)
+        with Threads(lambda _: self.take_lock(q), 1):
+            wait_until(lambda: "wait=" in "".join(self.first.requests), 30, "it waits")
+            self.proxy.pause()
+            self.addCleanup(self.proxy.resume)
+            judge.delete("bank", self.prefix)
 
     def test_a_starved_proxy_is_left(self):
         def starve(_):
@@ -86,16 +101,18 @@ class Python(ClusterTest):
         self.assertEqual([self.has_left() for _ in range(15)], 15 * [False])
 
 
-class Tasks(Python):
-    def make(self, urls):
-        return event_loop.connect(urls, timeout=LONG)
-
-
 class Node(Python):
-    def make(self, urls):
-        program = javascript.Node()
-        self.addCleanup(program.close)
-        return javascript.Client(program, urls, timeout=LONG)
+    @classmethod
+    def setUpClass(cls):
+        cls.program = javascript.Node()
+        cls.addClassCleanup(cls.program.close)
+        super().setUpClass()
+
+    def make(self, urls, **options):
+        return javascript.Client(self.program, urls, **options)
+
+    def take_lock(self, q):
+        self.program.call(q.target, "withLock", "bank", self.prefix, {}, javascript.Function(bool))
 
 
 if __name__ == "__main__":

@@ -184,6 +184,10 @@ class _Lease:
             self._gone &= set(waiters)
             if time.monotonic() >= self._wait_end or not (held or self._ahead(waiters)):
                 return seen
+            if self._has_queue and self._ticket_due and self._id not in waiters:
+                # It has lost its place. The old ticket must expire, because a waiter that is now
+                # ahead of it may still be watching that.
+                self._id, self._ticket_due = os.urandom(8).hex(), time.monotonic()
             is_fresh = order and (order.ttl or 0) > 2 * self._ticket_ttl
             if self._has_queue and (self._id not in waiters or self._gone or not is_fresh):
                 waiters = self._join()
