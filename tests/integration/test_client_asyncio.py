@@ -131,6 +131,23 @@ class Tasks(ClusterTest):
         self.assertIn("Trace: mine", self.relay.requests[-1])
         self.assertRaisesRegex(ValueError, "one line", event_loop.run, read("a\r\nB: c"))
 
+    def test_tasks_that_share_greenlets_keep_their_contexts_and_leave_none(self) -> None:
+        async def read(name: str) -> None:
+            self.trace.set(name)
+            for _ in range(5):
+                self.assertEqual(await self.q.counter("bank", name), 0)
+                await asyncio.sleep(0.001)
+            with self.assertRaises(quorate.NotFound):
+                await self.q.get("bank", name)
+
+        async def main() -> None:
+            await asyncio.gather(*(read(f"task{number}") for number in range(8)))
+        self.relay.plan([])
+        asyncio.run(main())
+        for request in self.relay.requests:
+            self.assertRegex(request, r"(?s)/(task\d)\?.*Trace: \1")
+        self.assertEqual((quorate._GREENLETS.busy, quorate._GREENLETS.idle), (set(), []))
+
     def test_it_has_every_method(self) -> None:
         self.assertEqual(*({name for name in dir(one) if name[0] != "_"}
                            for one in (quorate.Quorate, quorate.AsyncQuorate)))

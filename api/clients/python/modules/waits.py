@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 import weakref
-from typing import Any, Awaitable, Callable, Optional, Set
+from typing import Any, Awaitable, Callable, List, Optional, Set
 
 from .limits import _T
 
@@ -163,25 +163,56 @@ _THREAD_WAITS, _TASK_WAITS = _ThreadWaits(), _TaskWaits()
 
 def _waits() -> _ThreadWaits:
     current = getattr(sys.modules.get("greenlet"), "getcurrent", None)
-    return _TASK_WAITS if current and hasattr(current(), "is_quorate_call") else _THREAD_WAITS
+    return _TASK_WAITS if current and hasattr(current(), "quorate_call") else _THREAD_WAITS
+
+
+class _Greenlets(threading.local):
+    """A new greenlet has to allocate its stack, so a thread keeps `idle` ones while it has `busy`
+    ones. After its last call, none is left."""
+
+    def __init__(self) -> None:
+        self.busy: Set[int] = set()  # only ids, so that an abandoned call can be freed
+        self.idle: List[Any] = []
+
+
+_GREENLETS = _Greenlets()
+
+
+def _run_calls() -> None:
+    """This is the body of a greenlet. It ends when it is resumed without a function."""
+    worker = sys.modules["greenlet"].getcurrent()
+    while worker.quorate_call:
+        worker.result, worker.quorate_call = worker.quorate_call(), None
+        worker.parent.switch()
 
 
 async def _in_task(function: Callable[[], _T]) -> _T:
     """Runs the library's blocking code in a greenlet, which hands over whatever it waits for.
     That way threads and asyncio share one implementation."""
-    greenlet = sys.modules["greenlet"]
-    call = greenlet.greenlet(function)
-    call.is_quorate_call, call.gr_context = True, greenlet.getcurrent().gr_context
-    step = call.switch()
-    while not call.dead:
-        try:
-            awaited = await step
-        except BaseException as error:
-            step = call.throw(error)
-        else:
-            step = call.switch(awaited)
-    result: _T = step
-    return result
+    greenlet, busy, idle = sys.modules["greenlet"], _GREENLETS.busy, _GREENLETS.idle
+    worker = idle.pop() if idle else greenlet.greenlet(_run_calls)
+    worker.parent = parent = greenlet.getcurrent()
+    worker.quorate_call, worker.gr_context = function, parent.gr_context
+    busy.add(id(worker))
+    try:
+        step = worker.switch()
+        while worker.quorate_call is not None and not worker.dead:
+            try:
+                awaited = await step
+            except BaseException as error:
+                step = worker.throw(error)
+            else:
+                step = worker.switch(awaited)
+        result: _T = worker.result
+        worker.result = worker.gr_context = None
+        idle.append(worker)
+        return result
+    finally:
+        busy.discard(id(worker))
+        while len(idle) > len(busy):
+            spare = idle.pop()
+            spare.parent = greenlet.getcurrent()
+            spare.switch()
 
 
 def _in_thread(function: Callable[..., _T], *arguments: Any) -> concurrent.futures.Future[_T]:
