@@ -149,9 +149,31 @@ class Foreground(unittest.TestCase):
         self.assertIn("shop", next(self.folder.glob("there/*/*/*/manifest.json")).read_text())
         wait_until(lambda: re.search(r"(?i)destination.* \d+ s", self.quorate("status")), 30,
                    "the status has its age")
+        with mock.patch.dict(os.environ, QUORATE_BACKUP_OPTIONS="--keep 1d --copy-kep 9d"):
+            self.quorate("run --back-up", 2)
+        wait_until(lambda: "--copy-kep" in self.curl("v1/cluster"), 30, "the status has it")
         with open(next(volume.glob("backups/chains/*Z")) / "large", "wb") as large:
             large.truncate(shutil.disk_usage(volume).free + (100 << 20))
         self.assertIn("a disk that a node needs too", self.quorate("run --back-up", 1))
+
+    def test_a_missing_disk_is_not_taken_for_a_new_one(self) -> None:
+        (disk := self.folder / "disk").mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2g", "tmpfs", disk], check=True)
+        self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3")
+        for number in 2, 3:
+            self.start_machine(number)
+        self.enterContext(mock.patch.dict(os.environ, QUORATE_NODE_DATA=f"{disk}/node"))
+        first = self.start_machine(1)
+        self.await_words(1, ": joined")
+        name, = (node["name"] for node in json.loads(self.curl("v1/cluster/map"))["nodes"]
+                 if node["host"] == "127.0.0.1")
+        first.terminate()
+        first.wait()
+        subprocess.run(["umount", disk], check=True)
+        self.assertIn(f"no disk is mounted at {disk}", self.quorate("run a.secret", 1))
+        self.assertEqual(list(disk.iterdir()), [])
+        self.start_machine(1, f"--replace {name}")
+        self.await_words(1, ": joined")
 
     def test_a_trial_serves_other_addresses_until_it_is_stopped(self) -> None:
         trial = self.start(1, "try run", QUORATE_LISTEN="0.0.0.0", QUORATE_NODES="1",
