@@ -79,13 +79,10 @@ class Feed(ClusterTest):
             url = f"http://127.0.0.1:{other.proxies[0].http_port}"
             site = self.serve(url)
             restore = [command, "--url", url, "restore", folder]
-            for options in [], ["--only-missing"]:  # into a new cluster, and over deletes
+            for options in [], ["--only-missing"], []:  # into a new cluster, and over deletes
                 subprocess.check_output(restore + options)
                 self.assertEqual(self.call(site, "GET", "/home?user=reader"), home)
                 self.call(site, "DELETE", "/user?user=author110")
-                repeated = subprocess.run(restore, capture_output=True, text=True, check=False)
-                self.assertEqual(repeated.returncode, 1)
-                self.assertIn("add --only-missing", repeated.stderr)
                 self.assertNotIn(b"author110", self.call(site, "GET", "/home?user=reader"))
 
     def test_a_user_with_1000_posts_is_deleted_by_ten_requests(self):

@@ -150,8 +150,9 @@ class Import(unittest.TestCase):
         def balances():
             return [self.client.get(key, namespace="bank").body for key in ("rent", "owner")]
 
-        for _ in range(2):
-            self.assertIn("\n4 rows, ", self.take(books, "bank", options=options))
+        for is_again in False, True:
+            self.assertIn("\n4 rows, ", told := self.take(books, "bank", options=options))
+            self.assertEqual("not written again: 2 bookings" in told, is_again)
             self.assertEqual(balances(), [b"-6", b"7"])
         for data, namespace, said in (
                 (books.replace(b"-7", b"-8"), "bank", "line 2: 1 was written before, with other"),
@@ -196,8 +197,15 @@ class Import(unittest.TestCase):
                                  dict.fromkeys(before, 5))
         for accounts in "a", "ab":
             book_as_before(f"same-{accounts}", accounts)
-            book(f"same-{accounts}", accounts)
+            self.assertIn("again: 1 booking ", book(f"same-{accounts}", accounts))
             self.assertEqual(self.client.get(f"same-{accounts}-a", namespace="bank").body, b"5")
+        # Only an atomic batch is remembered for a day, so a booking of one key has to be one.
+        book("deposit", "a")
+        key = hashlib.sha256(b'["together","deposit"]').hexdigest()[:32]
+        rows = [line("add", f"deposit-{account}", ns="bank", by=5) for account in "ab"]
+        self.assertIn(b"took effect", self.client.request(
+            "POST", "/v1/batch?atomic=1", b"\n".join(rows),
+            {"Content-Type": "application/x-ndjson", "Idempotency-Key": key}).body)
         self.assertNotIn(b"\\u0000", self.export("bank"))
 
     def test_the_check_and_the_cluster_agree(self):

@@ -9,18 +9,20 @@ import pathlib
 import signal
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 from typing import Any, Callable
 from unittest import mock
 
 from chance import drawn
-from cluster import Cluster, Threads, wait_until
+from cluster import ClusterTest, Threads, wait_until
 from command import begin_command, run_command
-from copies import read_backup
+from copies import connect_client, read_backup, read_cluster
 from faulty_bucket import CUT, REFUSE, STALL, THERE, Bucket
 from guarded import ADMIN, GuardedCluster, GuardedTest
 from javascript import quorate
+from step_relay import StepRelay
 
 KINDS, BACKUPS = ("mixed", "lww", "cas"), 8
 # SIGHUP stands for Ctrl-C on ssh, which only closes the command's output.
@@ -116,6 +118,9 @@ class Random(GuardedTest):
                 with contextlib.suppress(quorate.QuorateError):
                     client.get(name, keys[0])
                     has_written.append(read() == wanted)
+            if has_written:
+                client.put(name, keys[1], "new")
+                wanted[keys[1]] = "new"
             for key in keys[::50] if has_written else []:
                 client.delete(name, key)
                 del wanted[key]
@@ -126,12 +131,12 @@ class Random(GuardedTest):
                 if self.disturb(proxy, words, has_come) == 0:
                     self.assertLessEqual(set(keys) - set(keys[::50]), read().keys())
             run = run_command(proxy, "-H", f"Authorization: Bearer {ADMIN}", *words)
-            self.assertIn(f"\n  {name} ", run.stdout, run.stderr)
+            self.assertRegex(run.stdout + run.stderr, f"\n  {name} |is not empty")
             wait_until(lambda: has_written, 30, "the application is let in")
         self.assertEqual(has_written, [True])
         for home in "state", "another-machine":
             with mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.folder / home)):
-                run_command(proxy, "-H", f"Authorization: Bearer {ADMIN}", *words, status=3)
+                run_command(proxy, "-H", f"Authorization: Bearer {ADMIN}", *words, status=1)
             self.assertEqual(read(), wanted)
 
     def test_nothing_is_lost(self) -> None:
@@ -145,124 +150,121 @@ class Random(GuardedTest):
             self.interrupt_restores(target.proxies[0], kind)
 
 
-class TwoRestores(unittest.TestCase):
-    def setUp(self) -> None:
-        self.cluster = self.enterContext(Cluster(nodes=1))
-        self.proxy, self.client = self.cluster.proxies[0], self.cluster.client(namespace="cache")
-        self.enterContext(mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.cluster.folder)))
-        run_command(self.proxy, "import", "default", status=0, stdin="".join(
-            json.dumps({"op": "put", "key": f"key-{number}", "value": "old"}) + "\n"
-            for number in range(100)).encode())
-        saved = self.cluster.folder / "saved"
-        run_command(self.proxy, "backup", saved, "--namespace=default", status=0)
-        self.words = ["--timeout=3", "restore", saved, "--into=cache"]
+class TwoRestores(ClusterTest):
+    """The first one is forgotten, and somebody repeats it on another machine."""
 
-    def begin_held_up(self) -> "subprocess.Popen[str]":
-        """Returns a restore that has found the namespace empty, and has written nothing yet. It is
-        waiting to read the file of an earlier run, which is a pipe."""
-        (fences := self.cluster.folder / "quorate/fences").mkdir(parents=True, exist_ok=True)
-        os.mkfifo(pipe := fences / f"{self.cluster.cluster_id}-cache")
-        run = self.enterContext(begin_command(self.proxy, *self.words))
+    options = {"nodes": 1}
+    cluster: Any
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.proxy = self.cluster.proxies[0]
+        self.q = self.enterContext(connect_client(self.cluster))
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.folder / "second")))
+        self.may_go_on = threading.Event()
+
+    def lose_keys(self, name: str, count: int = 2) -> None:
+        run_command(self.proxy, "import", name, status=0, stdin="".join(
+            json.dumps({"op": "put", "key": f"{self.prefix}{number}", "value": "old"}) + "\n"
+            for number in range(count)).encode())
+        self.back_up(name)
+        run_command(self.proxy, "del", "--prefix", f"{name}/{self.prefix}", status=0)
+
+    def back_up(self, name: str) -> None:
+        saved = f"{tempfile.mkdtemp(dir=self.folder)}/saved"
+        run_command(self.proxy, "backup", saved, f"--namespace={name}", status=0)
+        self.words = ["restore", saved, f"--prefix={self.prefix}"]
+
+    def begin_held_up(self, *options: str, at: bytes = b"GET /livez",
+                      machine: str = "") -> "subprocess.Popen[str]":
+        """Returns a restore that has compared, and whose first such request since is held up."""
+        def hold(request: bytes) -> None:
+            if request.startswith(at) and any(home.glob("quorate/fences/*")):
+                is_held.set()
+                self.may_go_on.wait()
+
+        home = self.folder / (machine or tempfile.mkdtemp(dir=self.folder))
+        self.relay: Any = StepRelay(self, self.proxy.http_port)
+        is_held, self.relay.before = threading.Event(), hold
+        self.may_go_on.clear()
+        run = self.enterContext(begin_command(self.relay, *self.words, *options,
+                                              env={**os.environ, "XDG_STATE_HOME": str(home)}))
         self.addCleanup(run.kill)
-        self.pipe = self.enterContext(open(pipe, "w"))
-        pipe.unlink()
+        self.addCleanup(self.may_go_on.set)
+        wait_until(is_held.is_set, 60, "it is about to write")
         return run
 
-    def test_only_one_runs_and_a_frozen_one_writes_nothing_more(self) -> None:
-        # This one claims minutes ahead, which must not let the frozen one keep others out so long.
-        self.client.delete("key-1", namespace="default")
-        run_command(self.proxy, "--timeout=300", *self.words[1:3], "--merge", status=0)
-        first = self.begin_held_up()
-        self.assertIn("another restore is running in this cluster",
-                      run_command(self.proxy, *self.words, status=1).stderr)
-        first.send_signal(signal.SIGSTOP)
-        run_command(self.proxy, *self.words, status=0)
-        self.client.put("key-1", b"new")
+    def assert_gives_way(self, first: "subprocess.Popen[str]", name: str) -> None:
+        before = read_cluster(self.q, [name])
         first.send_signal(signal.SIGCONT)
-        with self.pipe:
-            self.pipe.write("0")
+        self.may_go_on.set()
         self.assertIn("writes nothing more", first.communicate()[0])
-        self.assertEqual((first.returncode, self.client.get("key-1").body), (1, b"new"))
-        self.assertEqual(self.client.get("~restore", namespace="default").status, 404)
+        self.assertEqual((first.returncode, read_cluster(self.q, [name])), (1, before))
 
-    def test_one_ends_with_its_ssh_and_its_repetition_brings_back_no_deleted_key(self) -> None:
-        first = self.begin_held_up()
-        interrupt(first, signal.SIGHUP)
-        first.wait()
-        self.assertEqual((first.returncode, self.client.get("key-1").status), (130, 404))
+    def freeze(self, *options: str, **place: Any) -> "subprocess.Popen[str]":
+        (first := self.begin_held_up(*options, **place)).send_signal(signal.SIGSTOP)
+        time.sleep(1)
+        return first
+
+    def test_a_frozen_one_undoes_no_write_or_delete(self) -> None:
+        for name, options in ("cache", ""), ("default", "--merge"), ("bank", "--replace -y"), \
+                ("social", "--only-missing"):
+            self.lose_keys(name)
+            first = self.freeze(*options.split())
+            run_command(self.proxy, *self.words, status=0)
+            self.q.put(name, f"{self.prefix}0", "new")
+            self.q.delete(name, f"{self.prefix}1")
+            self.assert_gives_way(first, name)
+
+    def test_a_frozen_one_resets_no_counter(self) -> None:
+        self.q.add("social", self.prefix, 5)
+        self.back_up("social")
+        self.q.delete_counter("social", self.prefix)
+        first = self.freeze()
+        run_command(self.proxy, *self.words, status=0)
+        self.q.add("social", self.prefix, 1)
+        self.assert_gives_way(first, "social")
+
+    def test_a_frozen_one_goes_on_if_nobody_has_touched_its_keys(self) -> None:
+        self.lose_keys("cache")
+        first = self.freeze()
+        self.q.put("cache", f"{self.prefix}other", "new")
+        first.send_signal(signal.SIGCONT)
+        self.may_go_on.set()
+        self.assertEqual((first.wait(), self.q.get("cache", f"{self.prefix}0").text), (0, "old"))
+
+    def test_a_request_that_is_on_its_way_overwrites_nothing(self) -> None:
+        """Where there are no conditions, only a repetition on the same machine can wait for it."""
+        for name, machine in ("bank", ""), ("cache", "second"):
+            self.lose_keys(name)
+            first = self.freeze(*["--timeout=6"] * bool(machine), at=b"POST /v1/batch",
+                                machine=machine)
+            run_command(self.proxy, *self.words, status=0)
+            self.q.put(name, f"{self.prefix}0", "new")
+            self.assert_gives_way(first, name)
+
+    def test_a_slow_one_ends_once_another_is_ahead(self) -> None:
+        self.lose_keys("cache", 10_000)
+        first = self.begin_held_up(at=b"POST /v1/batch")
+        time.sleep(1.5)
+        run_command(self.proxy, *self.words, status=0)
+        self.may_go_on.set()
+        self.assertIn("writes nothing more", first.communicate()[0])
+        run_command(self.proxy, "del", "--prefix", f"cache/{self.prefix}", status=0)
+
+    def test_each_end_has_its_status_and_a_repetition_brings_back_what_is_missing(self) -> None:
+        self.lose_keys("cache")
+        for how, status in (signal.SIGHUP, 1), (signal.SIGTERM, -signal.SIGTERM):
+            interrupt(first := self.begin_held_up(), how)
+            self.assertEqual(first.wait(), status)
+        position = self.client.request("GET", "/v1/changes/default?since=now").json["position"]
         for _ in range(2):
-            self.assertNotIn("waiting", run_command(self.proxy, *self.words, status=0).stderr)
-        self.client.delete("key-1")
-        self.assertIn("--only-missing", run_command(self.proxy, *self.words, status=1).stderr)
-        self.assertEqual(self.client.get("key-1").status, 404)
-        run_command(self.proxy, *self.words, "--only-missing", status=0)
-        self.assertEqual(self.client.get("key-1").body, b"old")
-
-
-class HalfDone(GuardedTest):
-    def test_what_came_before_an_interrupted_restore_does_not_pass_for_its_end(self) -> None:
-        """First the cluster has one of the tokens already, and then it is filled a second time."""
-        self.begin(GuardedCluster(nodes=1))
-        folder = self.cluster.folder
-        self.enterContext(mock.patch.dict(os.environ, XDG_STATE_HOME=str(folder)))
-        (folder / "token").write_text(self.quorate("token", "add", "shop", "--write=cache").stdout)
-        for key in "a", "b":
-            self.quorate("put", f"cache/{key}", "old")
-        self.quorate("backup", folder / "saved")
-        # With only this kind, no restore has to wait for one that was killed.
-        self.begin(GuardedCluster(nodes=1, namespaces=[
-            {"id": 1, "name": "cache", "kind": "lww", "timeout_ms": 10000}]))
-        self.quorate("token", "add", "shop", "--write=cache", "--token-file", folder / "token")
-        words = "restore", folder / "saved", "--namespace=cache", "--tokens"
-        (fences := folder / "quorate/fences").mkdir(parents=True)
-        for _ in range(2):
-            os.mkfifo(pipe := fences / f"{self.cluster.cluster_id}-cache")
-            with begin_command(self.first, "-H", f"Authorization: Bearer {ADMIN}", *words) as run, \
-                    open(pipe, "w"):
-                run.kill()  # It is reading that pipe, just before its first write.
-            pipe.unlink()
-            self.quorate("put", "cache/a", "old")
-            self.quorate(*words)
-            self.assertEqual(self.quorate("get", "cache/b").stdout, "old")
-            self.quorate("del", "cache/b")
-            self.assertIn("cache lacks", self.quorate(*words, status=3).stderr)
-            self.quorate("del", "cache/a")
-
-
-class OtherChoices(GuardedTest):
-    """An operator restores in parts, or has begun to set up the new cluster by hand."""
-
-    def setUp(self) -> None:
-        self.begin(GuardedCluster(nodes=1))
-        self.saved, self.token = self.cluster.folder / "saved", self.cluster.folder / "token"
-        self.enterContext(mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.cluster.folder)))
-        self.token.write_text(self.quorate("token", "add", "watcher", "--watch").stdout)
-        self.quorate("token", "add", "shop", "--write=bank")
-        for key in "bank/a", "bank/b", "default/a":
-            self.quorate("put", key, "old")
-        self.quorate("backup", self.saved)
-        self.begin(GuardedCluster(nodes=1))
-
-    def test_a_token_that_was_added_by_hand_lets_no_client_in_before_the_data(self) -> None:
-        self.quorate("token", "add", "watcher", "--watch", "--token-file", self.token)
-        self.quorate("put", "default/hello", "test")
-        self.assertIn("--merge", self.quorate("restore", self.saved, "--tokens", status=1).stderr)
-        self.assertNotIn("shop", self.quorate("token", "list").stdout)
-
-    def test_the_tokens_of_a_prefix_protect_its_deletes(self) -> None:
-        self.quorate("restore", self.saved, "--namespace=bank", "--prefix=a", "--tokens")
-        self.quorate("put", "bank/b", "old")
-        self.quorate("del", "bank/a")
-        self.assertIn("lacks", self.quorate("restore", self.saved, "--tokens", status=3).stderr)
-
-    def test_each_namespace_is_restored_once(self) -> None:
-        self.quorate("token", "add", "watcher", "--watch", "--token-file", self.token)
-        self.quorate("restore", self.saved, "--namespace=bank", "--tokens")
-        self.quorate("restore", self.saved, "--tokens")
-        self.assertEqual(self.quorate("get", "default/a").stdout, "old")
-        self.quorate("del", "bank/b")
-        self.assertIn("bank lacks", self.quorate(
-            "restore", self.saved, "--namespace=bank", "--namespace=cache", status=1).stderr)
+            run_command(self.proxy, *self.words, status=0)
+            self.assertEqual(self.q.get("cache", f"{self.prefix}0").text, "old")
+            self.q.delete("cache", f"{self.prefix}0")
+        self.assertEqual(
+            self.client.request("GET", f"/v1/changes/default?since={position}").json["changes"], [])
 
 
 if __name__ == "__main__":

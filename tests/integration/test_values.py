@@ -191,6 +191,11 @@ class Values(unittest.TestCase):
             self.run_it("put", "--", "default/dashes", value, data=b"not this")
             self.assertEqual(self.client.get("dashes").body, value.encode())
 
+    def test_text_with_a_space_is_no_short_option(self):
+        for value in ("-warning the disk is full", "-r is for replicas"):
+            self.run_it("put", "default/dashes", value)
+            self.assertEqual(self.client.get("dashes").body, value.encode())
+
     def test_closed_streams(self):
         def run(words):
             done = subprocess.run(["sh", "-c", f'"$0" {words}', COMMAND], env=self.environment,

@@ -9,12 +9,13 @@ by those releases that their history `continues`.
 """
 import base64
 import os
+import re
 from typing import Dict, Optional, Set, Tuple
 
 from cluster.client import Client, Refused
 from cluster.wire import Document
 
-SLOW_WRITE_MS = 60_000
+SLOW_WRITE_SECONDS = 60
 SEAT = (1).to_bytes(10, "big")  # this cursor marks the seat of a replaced node
 
 
@@ -38,11 +39,16 @@ def read_time(position: str) -> float:
     return int.from_bytes(base64.urlsafe_b64decode(position + "==")[9:15], "big") / 1000
 
 
+def time_of_etag(etag: str) -> float:
+    """Returns when the value was written, or 0 if a server in between has replaced the ETag."""
+    found = re.search('"([0-9a-f]{12})', etag)
+    return int(found[1], 16) / 1000 if found else 0.0
+
+
 def is_repeat(position: str, item: Document) -> bool:
     """Returns whether an item of the feed was written long before the position. A node that was
     emptied names all its keys again."""
-    return "etag" in item and \
-        int(item["etag"][1:13], 16) < 1000 * read_time(position) - SLOW_WRITE_MS
+    return "etag" in item and time_of_etag(item["etag"]) < read_time(position) - SLOW_WRITE_SECONDS
 
 
 def check_descent(client: Client, name: str, before: str, after: str) -> None:
@@ -71,6 +77,15 @@ def have_kept_running(before: str, after: str, namespace: Document) -> bool:
     running = {one for one in known & new.keys()
                if any(old[one][6:]) and old[one][6:] == new[one][6:] and old[one] <= new[one]}
     return bool(running) and not are_too_few(known, running, namespace)
+
+
+def has_started_over(before: str, after: str, namespace: Document) -> bool:
+    """Returns whether the cluster was installed again, or too many nodes have gone back in time."""
+    old, new, known = read_cursors(before), read_cursors(after), find_replicas(before)
+    rewound = {one for one in known & find_replicas(after)
+               if any(new[one][6:]) and new[one][6:] != old[one][6:] and new[one] < old[one]}
+    return bool(old and new) and (old.keys().isdisjoint(new) or
+                                  are_too_few(known, known - rewound, namespace))
 
 
 def has_moved(before: str, after: str) -> bool:

@@ -69,7 +69,7 @@ def select(lines: Iterable[bytes], is_wanted: Callable[[Subject], bool]) \
 def temporary_database() -> Iterator[sqlite3.Connection]:
     try:
         # With an empty name, SQLite moves the database to a temporary file when its cache is full.
-        with contextlib.closing(sqlite3.connect("")) as database:
+        with contextlib.closing(sqlite3.connect("", check_same_thread=False)) as database:
             database.executescript(f"PRAGMA cache_size = -{CACHE_KIB}; PRAGMA journal_mode = OFF")
             yield database
     except sqlite3.OperationalError as error:

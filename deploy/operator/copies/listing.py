@@ -48,12 +48,14 @@ def _print_shelf(folder: pathlib.Path, find_size: FindSize, only: str = "") -> b
     known: Dict[str, List[str]] = {}
     for name, archive in archives.items():
         broken = _find_broken(archive, find_size, known)
+        earlier = rows.get(os.path.basename(archive.manifest.get("since", {}).get("directory", "")))
+        why = "unreadable" if earlier and earlier[-1].startswith("unreadable") else "damaged"
         lacking = archive.manifest.get("trimmed", []) + [
             one["name"] for one in archive.namespaces if "missing_partitions" in one]
         rows[name] = [name, archive.origin or "unknown", archive.manifest["contains_writes_before"],
                       "increment" if "since" in archive.manifest else "full",
                       size(sum(one["bytes"] for one in archive.namespaces)),
-                      f"damaged: {', '.join(broken)}" if broken else
+                      f"{why}: {', '.join(broken)}" if broken else
                       f"incomplete: {', '.join(lacking)}" if lacking else WHOLE]
     shown = [row for name, row in sorted(rows.items()) if only in ("", name)]
     if not shown:

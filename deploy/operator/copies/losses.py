@@ -3,17 +3,18 @@
 It does if the cluster shows that only clients have changed the namespace since. Otherwise the two
 backups are compared, and one record that may have been lost is enough to end the history.
 """
+import contextlib
 import sqlite3
 from collections import Counter
 
-from cluster.client import Refused
+from cluster.client import Failure, Refused
 from cluster.connections import Connections
 from cluster.wire import Document, format_seconds, parse_moment
 from copies.archive import Archive, Damaged
 from copies.contents import Contents
 from copies.differing import find_differences
 from copies.fence import SKEW_SECONDS
-from copies.history import has_moved, have_kept_running, is_repeat, may_hide_loss
+from copies.history import has_moved, has_started_over, have_kept_running, is_repeat, may_hide_loss
 from copies.increments import FOLLOW_SECONDS, read_pages, subject_of
 from copies.index import Index
 from terminal.progress import quantity
@@ -53,3 +54,18 @@ def find_loss(connections: Connections, namespace: Document, old: Archive, new: 
     found = [f"{verb} {quantity(counts[side], 'records')}"
              for side, verb in ((0, "lacks"), (None, "has other values in")) if counts[side]]
     return f"it {' and '.join(found)} of {old.folder.name}" if found else ""
+
+
+def is_loss_certain(connections: Connections, name: str, old: Archive, new: Archive) -> bool:
+    """Returns whether more than a comparison shows that the namespace has lost its data between two
+    backups of different histories. Clients can cause any difference that a comparison finds."""
+    before, after = old.entries[name].get("position", "now"), new.entries[name]
+    quorums = {"n": 3, **after.get("quorums", {})}  # Early releases did not record them.
+    if old.origin != new.origin or has_started_over(before, after.get("position", "now"), quorums):
+        return True
+    with contextlib.suppress(Failure):
+        try:
+            next(read_pages(connections, name, before, "limit=1&timeout=5s", FOLLOW_SECONDS))
+        except Refused as refused:  # A namespace that was added again knows no earlier position.
+            return refused.kind == "bad-position"
+    return False

@@ -70,6 +70,16 @@ def _set(client: Client, name: str, settings: Document) -> None:
     print(f"Changed the namespace {name}: {' '.join(as_options(settings))}")
 
 
+def preview_namespaces(there: List[Document], entries: List[Document]) -> List[Document]:
+    """Returns as much of what prepare_namespaces() would make as is needed to check the fit."""
+    known = {one["name"]: one for one in there}
+    for entry in entries:
+        one = known.get(entry["name"], {"name": entry["name"], "kind": entry["kind"]})
+        known[entry["name"]] = {
+            **one, "value_max": max(one.get("value_max", 0), entry["largest_value"])}
+    return list(known.values())
+
+
 def prepare_namespaces(client: Client, entries: List[Document]) -> None:
     """Changes only what the data needs, because the restore may still be refused."""
     for entry in entries:

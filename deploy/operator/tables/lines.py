@@ -32,14 +32,17 @@ class Item(Dict[str, Any]):
     non-empty `group` are written atomically. If a line is passed on without being parsed, `rest`
     has its remaining members as JSON text, with the closing brace. If `steps` is set, it is sent
     this line's answer, and yields the line that has to follow, or None. `refusal` is the last one
-    that it got, and `is_in_doubt` says that it may have taken effect and must not be sent again."""
+    that it got, and `is_in_doubt` says that it may have taken effect and must not be sent again.
+    A step has the line that it serves as its `origin`. A restore notes whether a line `was_sent`,
+    and whether it `may_overwrite` the key that it has found."""
 
     line = size = 0
     group = ""
     rest = b""
     steps: Any = None
     refusal: Optional[Refused] = None
-    is_in_doubt = False
+    origin: "Optional[Item]" = None
+    is_in_doubt = was_sent = may_overwrite = False
 
     def is_refused(self) -> bool:
         """Returns whether the cluster has refused it for a reason that does not pass by itself."""

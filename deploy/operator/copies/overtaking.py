@@ -1,0 +1,182 @@
+"""Stops a restore that others have overtaken, before it overwrites what they have written.
+
+A restore can outlive its terminal. Somebody repeats it, lets the clients in, and then the first one
+goes on. So after each pause, a restore asks the change feed what was written meanwhile. One that is
+merely slow finds keys that another has restored ahead of it. Neither check writes anything.
+"""
+import contextlib
+import json
+import sqlite3
+import threading
+import time
+import urllib.parse
+from typing import Callable, Iterator, List, Optional
+
+from cluster.client import Client, Failure, Misuse, until_refused
+from cluster.connections import Connections
+from cluster.wire import LOST, NO_FEED, Document, moment, now
+from copies.batches import find
+from copies.history import find_replicas, read_time, time_of_etag
+from copies.increments import ChangeReader, read_pages, subject_of
+from copies.index import KINDS, Index, Subject, content, subjects_of
+from tables.lines import Item, body_of, key_of
+
+# It is a pause if the process has not run for the first time, or has sent nothing for the second.
+FROZEN_SECONDS, STALLED_SECONDS = 0.5, 5.0
+# The cluster is asked at most this often, and for at most this share of the time.
+LOOK_SECONDS, LOOK_SHARE = 1.0, 0.05
+SOMEBODY_ELSE = "somebody else has written {} of {} meanwhile"
+
+
+class Overtaken(Misuse):
+    """As with any Misuse, no request is retried."""
+
+    exit_status = 1
+
+    def __init__(self, why: str) -> None:
+        super().__init__(f"{why}, so this restore writes nothing more\n  What to do: if another "
+                         "restore has taken its place, nothing. Otherwise keep the clients away.")
+
+
+class Heartbeat:
+    """Notices when the process stands still. The wall clock also runs while a machine sleeps."""
+
+    def __init__(self) -> None:
+        self._last, self._frozen, self._lock = time.time(), 0.0, threading.Lock()
+        threading.Thread(target=self._beat, daemon=True).start()
+
+    def _beat(self) -> None:
+        while True:
+            time.sleep(FROZEN_SECONDS / 5)
+            self.count_frozen_seconds()
+
+    def count_frozen_seconds(self) -> float:
+        with self._lock:
+            before, self._last = self._last, time.time()
+            if self._last - before > FROZEN_SECONDS:
+                self._frozen += self._last - before
+            return self._frozen
+
+
+def _parse(item: Item) -> Document:
+    return {**item, **json.loads(b"{" + item.rest)} if item.rest else item
+
+
+class Lookout:
+    """Watches one prefix of a namespace. It has to be made before the restore reads that. Threads
+    may share it, if nothing else uses the `database`. Unless it `expects_clients`, a long time
+    before the first write is a pause too."""
+
+    def __init__(self, connections: Connections, namespace: Document, prefix: bytes,
+                 heartbeat: Heartbeat, database: sqlite3.Connection, expects_clients: bool) -> None:
+        self._connections, self._namespace, self._name = connections, namespace, namespace["name"]
+        self._query = f"limit=1000&prefix={urllib.parse.quote(prefix, safe='')}"
+        self._heartbeat, self._frozen = heartbeat, heartbeat.count_frozen_seconds()
+        self._written, self._has_written = Index(database), False  # during pauses, by anybody
+        self._lock, self._why_overtaken = threading.Lock(), ""
+        self._first_check = self._last_check = self._next_look = 0.0
+        self._made = None if expects_clients else time.time()
+        self._position = self._find_position()
+
+    def _find_position(self) -> str:
+        """Returns "" if the cluster gives none."""
+        with contextlib.suppress(Failure):
+            return str(next(read_pages(self._connections, self._name, "now",
+                                       f"{self._query}&timeout=2s", patience=0))["position"])
+        return ""
+
+    def _read_changes(self) -> Iterator[Document]:
+        """Yields the pages since the position, of which none is complete if the feed cannot tell.
+        They lack older values, which the feed names again when a late replica gets them."""
+        with until_refused(*LOST, *NO_FEED):
+            for page in read_pages(self._connections, self._name, self._position,
+                                   f"{self._query}&timeout=20s") if self._position else []:
+                since = read_time(self._position)
+                yield {**page, "changes": [one for one in page["changes"] if "etag" not in one
+                                           or time_of_etag(one["etag"]) >= since]}
+
+    def find_new_value(self) -> Optional[Subject]:
+        """Returns a key that has got a value since the start. Other items of the feed do not count,
+        because expiry and repair cause those too."""
+        return next((subject_of(one) for page in self._read_changes() for one in page["changes"]
+                     if "etag" in one), None)
+
+    def check(self, client: Client, items: List[Item], clock: Callable[[], float]) -> None:
+        """Raises Overtaken unless these lines may be sent now. The clock is the cluster's."""
+        with self._lock:
+            if self._why_overtaken:
+                raise Overtaken(self._why_overtaken)
+            if not self._first_check:
+                self._first_check = self._last_check = clock()
+                self._last_check -= time.time() - self._made if self._made else 0
+            if (began := clock()) >= self._next_look:
+                self._refuse_rival(client, items[-1], began)
+                position = self._find_position()
+                # A node that is missing from a position would later name all that it ever stored.
+                if not self._has_paused(clock()) and \
+                        find_replicas(position) >= find_replicas(self._position):
+                    self._position = position
+                self._next_look = began + max(LOOK_SECONDS, (clock() - began) / LOOK_SHARE)
+            while self._has_paused(clock()):
+                self._catch_up()
+                self._last_check = clock()
+            if self._has_written:
+                self._refuse_written([item.origin or item for item in items])
+            self._last_check = clock()
+
+    def _has_paused(self, seconds: float) -> bool:
+        return self._heartbeat.count_frozen_seconds() > self._frozen or \
+            seconds - self._last_check > STALLED_SECONDS
+
+    def _catch_up(self) -> None:
+        frozen, position = self._heartbeat.count_frozen_seconds(), ""
+        for page in self._read_changes():
+            self._written.add(map(subject_of, page["changes"]))
+            self._has_written |= bool(page["changes"])
+            position = page["position"] if page["complete"] else ""
+        if not position and frozen - self._frozen > STALLED_SECONDS:
+            raise self._give_up(f"the change feed cannot tell what was written to {self._name} "
+                                "while this process stood still")
+        self._frozen, self._position, self._next_look = frozen, position, 0.0
+
+    def _refuse_rival(self, client: Client, item: Item, seconds: float) -> None:
+        # The clock may be a second behind, and an interrupted run may have written just before.
+        since = self._first_check + 1
+        if item["op"] != "put" or item.was_sent or seconds < since:
+            return
+        line, found = _parse(item), None
+        with contextlib.suppress(Failure):
+            found = find(client, f"/v1/kv/{self._name}/{urllib.parse.quote(key_of(line), safe='')}"
+                                 "?level=quorum&timeout=2s")
+        if found and found[1] == body_of(line) and time_of_etag(found[0].get("ETag", "")) > since:
+            raise self._give_up(f"another restore is ahead of this one in {self._name}")
+
+    def _refuse_written(self, items: List[Item]) -> None:
+        """The feed may name a line that was sent before because of that very attempt."""
+        repeated = []
+        for item in items:
+            if written := [one for one in subjects_of(_parse(item)) if one in self._written]:
+                if not item.was_sent:
+                    raise self._give_up(SOMEBODY_ELSE.format(written[0], self._name))
+                repeated.append(item)
+        self.require_restored(repeated, self._written.__contains__)
+
+    def require_restored(self, items: List[Item],
+                         is_chosen: Callable[[Subject], bool] = lambda _: True) -> None:
+        """Raises Overtaken unless the lines' records already are as the lines would make them."""
+        def effect(line: Document) -> Optional[bytes]:
+            return content(line) if line["op"] in KINDS else None
+
+        wanted = {subject: effect(line) for line in map(_parse, items)
+                  for subject in filter(is_chosen, subjects_of(line))}
+        # All threads of the restore's own pool may be waiting for this one.
+        with self._connections.again() as connections:
+            reader = ChangeReader(connections, self._namespace, {"time": moment(now())})
+            for line in map(json.loads, reader.changes(sorted(wanted))):
+                if effect(line) != wanted[subject := subjects_of(line)[0]]:
+                    raise self._give_up(SOMEBODY_ELSE.format(subject, self._name))
+
+    def _give_up(self, why: str) -> Overtaken:
+        """The other threads end at their next check."""
+        self._why_overtaken = why
+        return Overtaken(why)

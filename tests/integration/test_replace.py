@@ -1,0 +1,189 @@
+#!/usr/bin/env python3
+# labels: integration long
+"""restore --replace exits with 0 only if the cluster equals the backup, and keeps to its choice."""
+import copy
+import os
+import pathlib
+import pty
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+from typing import Any, Callable
+from unittest import mock
+
+from certificates import Certificates, TlsTest
+from chance import drawn
+from cluster import ROOT, ClusterTest
+from command import UNATTENDED, begin_command, run_command
+from copies import Data, Writer, read_cluster
+from guarded import ADMIN, GuardedCluster, GuardedTest, add_settings
+from javascript import quorate
+from preloaded import COMMAND
+from step_relay import StepRelay
+
+KINDS = {"default": "mixed", "bank": "cas", "cache": "lww", "social": "crdt"}
+ROUNDS = 6
+
+
+class Random(GuardedTest):
+    def setUp(self) -> None:
+        self.chance, certificates, cluster = drawn("replace"), Certificates(), GuardedCluster()
+        self.addCleanup(certificates.remove)
+        add_settings(cluster.proxies[0], f'tls : {{ port = 0; key = "{certificates.proxy_key}"; '
+                                         f'certificate = "{certificates.proxy_pem}"; }};')
+        self.begin(cluster)
+        self.enterContext(mock.patch.dict(os.environ, XDG_STATE_HOME=str(cluster.folder)))
+        self.relay = StepRelay(self, TlsTest.port_of(self.first))
+        self.client = self.enterContext(quorate.Quorate(
+            f"http://127.0.0.1:{self.first.http_port}", token=ADMIN, timeout=120))
+        self.writer, self.data = Writer(self.client, self.chance), Data({one: {} for one in KINDS})
+        token = self.quorate("token", "add", "restorer", "--write=*").stdout.strip()
+        self.words = [COMMAND, "--url", f"https://localhost:{self.relay.http_port}", "--timeout=3",
+                      "--cacert", certificates.authority_pem, f"-HAuthorization: Bearer {token}",
+                      "restore", cluster.folder / "saved", "--replace", "--yes"]
+        self.names, self.prefixes = list(KINDS), tuple[str, ...]()
+
+    def write(self, count: int) -> None:
+        for _ in range(count):
+            self.writer.write(self.data, KINDS)
+            self.writer.write({"social": self.data["social"]}, KINDS)
+
+    def select(self, data: Data, is_chosen: bool) -> dict[Any, Any]:
+        return {(name, place): value for name in data for place, value in data[name].items()
+                if is_chosen == (name in self.names and place[1].startswith(self.prefixes or ""))}
+
+    def replace(self, act: Callable[[Any], object] = lambda _: None) -> int:
+        """Calls `act` at a random step, unless the command ends earlier. Judges the result."""
+        def step(_: bytes) -> None:
+            nonlocal left
+            # A command has a fence while it writes, and those steps matter most.
+            left -= 8 if set(self.cluster.folder.glob("quorate/fences/*/fence")) - fences else 1
+            if left < 0 and actions:
+                actions.pop()(run)
+
+        left, actions = self.chance.randrange(20, 300) * (len(self.prefixes) or 1), [act]
+        fences, self.relay.before = set(self.cluster.folder.glob("quorate/fences/*/fence")), step
+        run = subprocess.Popen([*self.words, *(f"--namespace={one}" for one in self.names),
+                                *(f"--prefix={one}" for one in self.prefixes)], **UNATTENDED)
+        self.said = run.communicate()[0]
+        found = read_cluster(self.client, list(KINDS))
+        self.assertEqual(self.select(found, False), self.select(self.data, False), self.said)
+        if run.returncode == 0:
+            self.assertEqual(self.select(found, True), self.select(self.saved, True), self.said)
+        self.data = found
+        return run.returncode
+
+    def write_meanwhile(self, _: Any) -> None:
+        """A write after the last comparison would rightly go unnoticed, so there is none."""
+        if self.select(read_cluster(self.client, self.names), True) != \
+                self.select(self.saved, True):
+            self.write(3)
+
+    def test_it_is_killed_and_disturbed_at_random_steps(self) -> None:
+        self.write(60)
+        self.saved = copy.deepcopy(self.data)
+        self.quorate("backup", self.cluster.folder / "saved")
+        for number in range(ROUNDS):
+            self.names = ["social", *self.chance.sample(list(KINDS)[:3], 2)]
+            self.prefixes = tuple(self.chance.sample("abcde", self.chance.choice([0, 0, 2])))
+            self.write(25)
+            if number == ROUNDS - 2:
+                self.chance.choice(self.cluster.nodes).kill()
+            if number % 2:
+                self.replace(self.write_meanwhile)
+                self.write(25)
+            self.replace(subprocess.Popen.kill)
+            self.assertEqual(self.replace(), 0, self.said)
+
+
+class Operator(ClusterTest):
+    options = {"nodes": 1}
+    cluster: Any
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(mock.patch.dict(os.environ, XDG_STATE_HOME=str(self.folder)))
+        self.proxy, self.saved = self.cluster.proxies[0], self.folder / "saved"
+
+    def quorate(self, *words: Any, status: int = 0) -> str:
+        run = run_command(self.proxy, *words, status=status)
+        return run.stderr if status else run.stdout
+
+    def type(self, lines: str) -> str:
+        run = subprocess.run(["sh", "-euc", lines], cwd=self.folder, **UNATTENDED, env={
+            **os.environ, "QUORATE_URL": f"http://127.0.0.1:{self.proxy.http_port}",
+            "PYTHONPATH": f"{ROOT}/api/clients/python",
+            "PATH": f"{ROOT}/deploy:{ROOT}/api/examples/bank:{os.path.dirname(sys.executable)}:"
+                    + os.environ["PATH"]})
+        self.assertEqual(run.returncode, 0, run.stdout)
+        return run.stdout
+
+    def answer(self, text: bytes, *words: Any, meanwhile: Callable[[], object] = str) -> str:
+        """Answers the question in a way that changes nothing. Returns all that was said."""
+        near, far = pty.openpty()
+        self.addCleanup(os.close, near)
+        self.addCleanup(os.close, far)
+        with begin_command(self.proxy, "restore", self.saved, "--replace", *words,
+                           stdin=far) as run:
+            said = ""
+            while "[y/N]" not in said and run.stdout and (letter := run.stdout.read(1)):
+                said += letter
+            meanwhile()
+            os.write(near, text)
+            said += run.communicate()[0]
+        self.assertEqual(run.returncode, 1, said)
+        return said
+
+    def test_the_recipe_of_the_manual_keeps_the_books(self) -> None:
+        page = (ROOT / "deploy/docs/backup.md").read_text().partition("## Going back before")[2]
+        go_back, book_again, *_ = re.findall(r"(?s)```sh\n(.*?)```", page)
+        (self.folder / "day.csv").write_text("booking;account;amount\n1;till;9\n2;till;-2\n2;b;2\n")
+        book = "quorate import bank --key-column account --add amount --together booking day.csv"
+        self.type("bank.py open vault; bank.py open ada; bank.py pay vault ada 100\n"
+                  "quorate backup backups --keep 14d")
+        before = self.quorate("export", "bank").splitlines()
+        self.assertNotIn("replayed", self.type(f"bank.py open bob; bank.py pay ada bob 40; {book}"))
+        self.quorate("put", "bank/account/ada", "0")
+        self.quorate("backup", self.folder / "backups", "--keep=14d")
+        moment = self.quorate("verify", self.folder / "backups", "--list").split("\n")[3].split()[2]
+        self.type(re.sub(r"--before \S+", f"--before {moment} --yes", go_back) + "bank.py audit")
+        self.assertCountEqual(self.quorate("export", "bank").splitlines(), before)
+        self.assertIn("Only replayed, and not written again: 2 bookings", self.type(book))
+        self.quorate("get", "bank/till", status=1)
+        self.assertNotIn("replayed", self.type(book_again))
+        self.assertEqual(self.quorate("get", "bank/till"), "7")
+
+    def test_nothing_changes_without_consent_beside_a_client_or_after_damage(self) -> None:
+        for key in "changed", "deleted":
+            self.client.put(key, b"old")
+        for _ in range(2):
+            self.quorate("backup", self.saved, "--namespace=default", "--keep=1d",
+                         "--base-every=1ms")
+        self.client.delete("deleted")
+        for key in "changed", "added":
+            self.client.put(key, b"new")
+        self.assertIn("add --yes", self.quorate("restore", self.saved, "--replace", status=2))
+        self.assertIn("1 record to delete, 1 to overwrite, 1 to bring back", self.answer(b"n\n"))
+        self.assertIn("a client has just written the key 'other'",
+                      self.answer(b"y\n", meanwhile=lambda: self.client.put("other", b"1")))
+        max(self.saved.glob("*Z/default.ndjson.gz")).write_bytes(b"")
+        self.assertIn("in doubt", self.quorate("restore", self.saved, "--replace", "-y", status=1))
+        self.assertEqual([self.client.get(key).body for key in ("changed", "added")], [b"new"] * 2)
+
+    def test_settings_change_only_after_the_question(self) -> None:
+        self.quorate("put", "cache/long", 200 * "x")
+        self.quorate("backup", self.saved, "--namespace=cache")
+        self.quorate("namespace", "add", "narrow", "--kind=lww", "--value-max=100")
+        for name in "narrow", "missing":
+            before = self.client.request("GET", "/v1/cluster/map").json
+            self.assertIn("1 to bring back", self.answer(b"n\n", "--settings", "--into", name))
+            self.assertEqual(self.client.request("GET", "/v1/cluster/map").json, before)
+            self.quorate("restore", self.saved, "--replace", "-y", "--settings", "--into", name)
+            self.assertEqual(self.quorate("get", f"{name}/long"), 200 * "x")
+
+
+if __name__ == "__main__":
+    unittest.main()
