@@ -67,6 +67,20 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow"
           description: "Check the disk and what else uses it. Stop no other node meanwhile: writes would time out."
+      - alert: QuorateNodeSlow
+        expr: max by (job, node) (quo_node_slow) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} answers slowly"
+          description: "Look at its load, its disk and its network. Stop no other node meanwhile."
+      - alert: QuorateProxySlow
+        expr: max by (job, proxy) (quo_proxy_slow) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Proxy {{ $labels.proxy }} answers slowly"
+          description: "Look at its load and its network. Send its clients to other proxies meanwhile."
       - alert: QuorateDiskDamaged
         expr: quorate_node_damaged_tables == 1
         labels: {severity: critical}

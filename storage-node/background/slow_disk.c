@@ -43,3 +43,27 @@ uint64_t quo_server_commit_ms_if_slow(const struct quo_server *server)
     decay_slow_time(&disk, now_us);
     return disk.debt_us >= DEBT_SLOW_US ? QUO_MAX(disk.took_us, last_us) / 1000 : 0;
 }
+
+void quo_slow_disk_handle_probe(struct quo_server *server, uint64_t peer, uint64_t id,
+                                struct quo_slice body)
+{
+    static const uint8_t padding[QUO_PROBE_BYTES];
+    const struct quo_slice key = quo_slice_of("probe");
+    struct quo_msg_probe probe;
+    const enum quo_status status = quo_msg_probe_decode(body, &probe) != QUO_OK ? QUO_MALFORMED
+                                   : server->serving ? quo_request_may_write(server, body.len)
+                                                     : QUO_BUSY;
+
+    if (status != QUO_OK || QUO_MUTANT(PROBE_SKIPS_DISK)) {
+        quo_reply_status(server, peer, id, status);
+        return;
+    }
+    const struct quo_waiter answer = {
+        .peer = peer, .id = id, .record = {.bytes = quo_slice(padding, probe.padding.len)}};
+    struct quo_group *group = quo_group_gather(server, key.len);
+    /* Deleting a key that never exists forces a sync, and stores nothing. */
+    if (group != NULL && quo_group_wait(group, &answer))
+        quo_group_delete(group, QUO_FAMILY_META, key);
+    else
+        quo_reply_status(server, peer, id, QUO_BUSY);
+}

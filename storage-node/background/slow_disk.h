@@ -15,4 +15,7 @@ struct quo_slow_disk {
 /* Call it when a group has reached the disk. */
 void quo_slow_disk_record_commit(struct quo_group *group);
 
+/* Answers a PROBE. */
+quo_message_fn quo_slow_disk_handle_probe;
+
 #endif

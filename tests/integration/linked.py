@@ -14,8 +14,8 @@ NAMESPACES = [{"id": 1, "name": "default", "kind": "cas", "timeout_ms": int(5000
 class SeatedCluster(Cluster):
     """Its proxies are in the map and know which they are."""
 
-    def __init__(self, **options):
-        super().__init__(namespaces=NAMESPACES, **options)
+    def __init__(self, namespaces=NAMESPACES, **options):
+        super().__init__(namespaces=namespaces, **options)
         places = []
         for proxy in self.proxies:
             with open(proxy.config, "a") as config:

@@ -218,6 +218,19 @@ class Command(unittest.TestCase):
             self.server.answers = [(200, "application/json", answer)]
             self.assertEqual(self.run_it("status", "--may-stop").returncode, 0 if well else 1)
 
+    def test_a_slow_node_may_be_stopped_or_accepted(self):
+        nodes = [{"name": name, "takes_writes": name != "c" or None} for name in "abc"]
+        for slow, words, status in (("a", "", 1), ("a", "a", 0), ("a", "b", 1), ("ab", "a", 1),
+                                    ("a", "--accept-slow a", 0), ("ab", "b --accept-slow a", 0),
+                                    ("c", "--accept-slow c", 1), ("c", "c", 0)):
+            self.server.answers = [(200, "application/json", json.dumps(
+                {"may_stop": False, "stop_waits_for": list(slow), "nodes": nodes}).encode())]
+            run = self.run_it("status", "--json", "--may-stop", *words.split())
+            self.assertEqual((run.returncode, run.stderr), (status, ""), (slow, words))
+        self.server.answers = [(200, "application/json", b'{"may_stop": true}')]
+        self.assertIn("is named d", self.run_it("status", "--may-stop", "d", "--wait", "99").stderr)
+        self.assertIn("needs --may-stop", self.run_it("status", "--accept-slow", "a").stderr)
+
     def test_may_stop_names_the_namespaces_that_need_all_replicas(self):
         namespaces = [dict(zip(("name", "n", "rs", "ws"), row)) for row in (
             ("bank", 3, 2, 2), ("cache", 1, 1, 1), ("prices", 3, 1, 3))]

@@ -87,10 +87,12 @@ class Alerts(unittest.TestCase):
                   'quo_security_info{job="busy",access="b",access_group="edge"}': "1x30",
                   'quo_reload_failed{job="busy"}': "0x30", 'quo_reload_failed{job="old"}': "1x30",
                   'quo_tokens_trouble{job="old"}': "1x30",
+                  'quo_node_slow{job="busy"}': "0x30", 'quo_node_slow{job="sick"}': "1x30",
+                  'quo_proxy_slow{job="sick"}': "1x30",
                   'up{job="dark"}': "1x4 0x25", 'quo_open{job="dark"}': "0x4 stale"}
         firing = {"NamespaceFails": "failing", "PositionsTooOld": "behind", "ProcessDown": "dark",
                   "AllProxiesDown": "dark", "ProxiesDiffer": "uneven", "ReloadFailed": "old",
-                  "TokensInDoubt": "old"}
+                  "TokensInDoubt": "old", "NodeSlow": "sick", "ProxySlow": "sick"}
         self.assert_cases([{
             "interval": "1m",
             "input_series": [{"series": name, "values": values} for name, values in series.items()],

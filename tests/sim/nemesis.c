@@ -1,3 +1,4 @@
+#include "proxy/service/nodes/lateness.h"
 #include "sim.h"
 
 const char *const sim_fault_names[SIM_FAULT_KINDS] = {
@@ -411,6 +412,26 @@ void sim_nemesis_strike(struct sim *sim, enum sim_fault_kind kind)
     }
 }
 
+/* It takes seconds to find a member late, so this comes on top of the other faults, and lasts. Only
+ * the first proxy gets the batches of the others. */
+static void make_one_limp(struct sim *sim)
+{
+    struct sim_process *watcher = sim_proxy(sim, sim->swarm.proxies - 1);
+
+    if (watcher->alive && !watcher->frozen) {
+        quo_lateness_watch_proxies(watcher->service);
+        sim_process_end_turn(watcher);
+    }
+    for (uint32_t i = 0; i < SIM_PROCESSES_MAX; i++)
+        if (sim->now < sim->processes[i].limps_until)
+            return;
+    struct sim_process *p =
+        sim_chance(&sim->rng, 600) ? sim_proxy(sim, 0) : sim_node(sim, any_node(sim));
+    sim_note(sim, "%s limps", sim_process_name(p));
+    p->limp_us = sim_between(&sim->rng, 60, 200) * SIM_MS;
+    p->limps_until = sim->now + sim_between(&sim->rng, 2000, 5000) * SIM_MS;
+}
+
 static void schedule_next(struct sim *sim)
 {
     uint64_t gap = 1 + sim_below(&sim->rng, 2 * (uint64_t)sim->swarm.fault_gap_us);
@@ -431,5 +452,7 @@ void sim_nemesis_act(struct sim *sim)
     for (; kind < SIM_FAULT_KINDS - 1 && at >= sim->swarm.weight_fault[kind]; kind++)
         at -= sim->swarm.weight_fault[kind];
     sim_nemesis_strike(sim, (enum sim_fault_kind)kind);
+    if (sim->seed % 11 == 3)
+        make_one_limp(sim);
     schedule_next(sim);
 }

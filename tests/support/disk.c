@@ -9,6 +9,7 @@
  *
  * The file begins with two numbers of 64 bits for tests: the most bytes that a sync of RocksDB's
  * log has waited for, including its own; and how often sync_file_range has waited for its own.
+ * While a test sets the third number, syncs hang.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -36,7 +37,7 @@ struct file {
 };
 
 static struct {
-    _Atomic int64_t longest_log_wait, awaited_ranges;
+    _Atomic int64_t longest_log_wait, awaited_ranges, hangs;
     _Atomic int64_t busy_until_ns;
     struct file files[FILES_MAX];
 } * disk;
@@ -193,6 +194,8 @@ int fdatasync(int fd)
     if (bytes > disk->longest_log_wait && is_log(fd))
         disk->longest_log_wait = bytes;
     sleep_until(file->done_ns + sync_ns);
+    while (disk->hangs)
+        sleep_until(now_ns() + SECOND_NS / 20);
     return 0;
 }
 

@@ -22,9 +22,12 @@ def register(subparsers) -> None:
         description="Tries a read, a listing and a page of changes, and says in one line whether "
                     "the cluster is healthy. Then lists problems, nodes and proxies. Exit status: "
                     "0 if it is healthy, 1 if not.")
-    parser.add_argument("--may-stop", action="store_true",
-                        help="only say whether one node or proxy may be stopped now; exit "
-                             "status: 0 if so, 1 if not")
+    parser.add_argument("--may-stop", nargs="?", const="", metavar="NAME",
+                        help="only say whether one node or proxy, or the one with this name, may "
+                             "be stopped now; exit status: 0 if so, 1 if not")
+    parser.add_argument("--accept-slow", action="append", default=[], metavar="NAME",
+                        help="with --may-stop: rely on this node or proxy although it is slow, at "
+                             "the risk that requests time out; may be repeated")
     parser.add_argument("--wait", type=int, default=0, metavar="SECONDS",
                         help="wait up to this long for the answer to become yes, also while the "
                              "proxy starts; a refused token ends it at once")
@@ -32,41 +35,57 @@ def register(subparsers) -> None:
     parser.set_defaults(run=run)
 
 
+def _may_stop(cluster: Dict[str, Any], args: argparse.Namespace) -> bool:
+    nodes, proxies = cluster.get("nodes", []), cluster.get("all_proxies", [])
+    for name in args.may_stop, *args.accept_slow:
+        if name and all(one["name"] != name for one in nodes + proxies):
+            raise Failure(f"no node or proxy is named {printable(name)}; quorate status lists them")
+    if "stop_waits_for" not in cluster:
+        # An older proxy does not tell its troubles apart, so each of them counts.
+        return bool(cluster["may_stop" if "may_stop" in cluster else "well"])
+    # A node that has not reported its state may also be catching up, which nobody has accepted.
+    accepted = set(args.accept_slow) - {one["name"] for one in nodes if not one["takes_writes"]}
+    return set(cluster["stop_waits_for"]) <= {args.may_stop, *accepted}
+
+
 def _is_fine(cluster: Dict[str, Any], args: argparse.Namespace) -> bool:
-    """An older proxy does not tell its troubles apart, so each of them counts."""
-    return cluster["may_stop" if args.may_stop and "may_stop" in cluster else "well"]
+    return cluster["well"] if args.may_stop is None else _may_stop(cluster, args)
 
 
 def _await_status(client: Client, args: argparse.Namespace) -> Dict[str, Any]:
     """Returns the first status that is fine, or the last one. Mentions each new obstacle."""
-    end, said = time.monotonic() + args.wait, ""
+    end, said, is_about_stop = time.monotonic() + args.wait, "", args.may_stop is not None
     while time.monotonic() < end:
         try:
-            if _is_fine(cluster := client.get("/v1/cluster"), args):
-                return cluster
-            why = args.may_stop and cluster.get("why_not_stop") or cluster["summary"]
+            cluster = client.get("/v1/cluster")
         except (Failure, OSError, HTTPException) as failure:
             if isinstance(failure, NoProxy) or \
                     isinstance(failure, Refused) and failure.status < 500 and failure.status != 429:
                 raise
             why = str(failure).partition("\n")[0]
+        else:
+            if _is_fine(cluster, args):
+                return cluster
+            why = is_about_stop and cluster.get("why_not_stop") or cluster["summary"]
         if said != (said := re.sub(r"\b\d+ ", "", why)):  # Durations change all the time.
-            print("Stop nothing yet:" if args.may_stop else "Waiting:", printable(why),
+            print("Stop nothing yet:" if is_about_stop else "Waiting:", printable(why),
                   file=sys.stderr)
         time.sleep(POLL_SECONDS)
     return client.get("/v1/cluster")
 
 
 def run(client: Client, args: argparse.Namespace) -> int:
+    if args.accept_slow and args.may_stop is None:
+        raise Failure("--accept-slow needs --may-stop")
     cluster = _await_status(client, args)
     is_fine = _is_fine(cluster, args)
     if args.json:
         print(json.dumps(cluster, indent=2))
-    elif args.may_stop and is_fine:
-        print("One node or proxy may be stopped.")
+    elif args.may_stop is not None and is_fine:
+        print(f"{printable(args.may_stop) or 'One node or proxy'} may be stopped.")
         if "may_stop" in cluster:
             warn_of_unprotected_namespaces(client)
-    elif args.may_stop:
+    elif args.may_stop is not None:
         print(f"Stop nothing yet: {printable(cluster.get('why_not_stop') or cluster['summary'])}")
     else:
         print("\n".join(describe(cluster)))

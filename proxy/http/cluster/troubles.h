@@ -19,7 +19,8 @@ struct quo_troubles {
  * no further process should be stopped. */
 void quo_troubles_add(struct quo_troubles *troubles, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Does the same for a trouble that a restart does not make worse, such as a full quota. */
+/* Does the same for a trouble that a restart does not make worse, such as a full quota, and for a
+ * slow member, which may itself be stopped. */
 void quo_troubles_add_safe_to_stop(struct quo_troubles *troubles, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Calls quo_troubles_add, and sets `fails`. */
@@ -65,6 +66,11 @@ uint32_t quo_overview_list_proxy_reports(const struct quo_overview *overview,
 /* Sets `why_not_stop`, if it is empty, while a process has run too briefly to be judged. */
 void quo_troubles_await_started_processes(struct quo_troubles *troubles,
                                           const struct quo_overview *overview);
+
+/* Lists the names of the nodes and proxies that are slow, or have not shown that they keep up.
+ * Returns their number. They are an obstacle to a stop that `why_not_stop` leaves out. */
+uint32_t quo_overview_list_slow_members(const struct quo_overview *overview,
+                                        const char *ret[QUO_NODES_MAX + QUO_PROXIES_MAX]);
 
 /* Returns the name of a node that is up and that this one has long been unable to reach, or NULL.
  */

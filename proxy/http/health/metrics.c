@@ -3,7 +3,7 @@
 
 #include "api/runtime/reload.h"
 #include "proxy/access/issued.h"
-#include "proxy/http/health/health.h"
+#include "proxy/http/health/slow.h"
 #include "quorate/member_tls.h"
 #include "quorate/own_namespace.h"
 
@@ -425,6 +425,26 @@ static void add_node_link_gauges(const struct quo_http_sources *sources, const s
             quo_node_clocks_get_offset(sources->clocks, i, quo_wall_ms(env), quo_mono_us(env),
                                        &ahead_ms))
             quo_metric_signed_ms(text, clock, format_node_labels(&map->nodes[i], labels), ahead_ms);
+    }
+}
+
+void quo_slow_members_render_metrics(const struct quo_slow_members *slow, const struct quo_map *map,
+                                     struct quo_text *text)
+{
+    char labels[NODE_LABELS_MAX];
+
+    quo_metric_head(text, "quo_node_slow", "gauge",
+                    "Whether this proxy finds the storage node much slower than the others.");
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0)
+            quo_metric_value(text, "quo_node_slow", format_node_labels(&map->nodes[i], labels),
+                             slow->nodes[i].is_slow);
+    }
+    quo_metric_head(text, "quo_proxy_slow", "gauge",
+                    "Whether this proxy finds that proxy of the map much slower than the nodes.");
+    for (uint32_t i = 0; i < map->proxy_count; i++) {
+        snprintf(labels, sizeof labels, "proxy=\"%s\"", map->proxies[i].name);
+        quo_metric_value(text, "quo_proxy_slow", labels, slow->proxies[i]);
     }
 }
 

@@ -7,7 +7,7 @@
 #ifndef QUORATE_HTTP_HEALTH_MONITOR_H
 #define QUORATE_HTTP_HEALTH_MONITOR_H
 
-#include "proxy/http/health/health.h"
+#include "proxy/http/health/slow.h"
 #include "quorate/map_sharing.h"
 
 /* A link may be down, and a map may be on its way, for this long before it is a trouble. */
@@ -30,6 +30,7 @@ struct quo_monitor {
     _Atomic uint32_t failed[QUO_TRIAL_KINDS];
     bool is_trying;
     uint64_t tried_us, failures; /* When it last considered a trial, and the failures until then. */
+    struct quo_slow_members slow;
 };
 
 /* Notes the nodes' maps and the progress of a plan. Call it at least once a second. */

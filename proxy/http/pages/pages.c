@@ -178,6 +178,8 @@ static void serve_metrics(struct quo_http_exchange *exchange)
     quo_http_render_metrics(http->options.sources, http->options.map, http->env, &http->text);
     quo_traffic_render_metrics(http->options.sources, http->options.map, &http->text);
     quo_node_gauges_render_metrics(&http->options.shared->gauges, http->options.map, &http->text);
+    quo_slow_members_render_metrics(&http->options.shared->monitor.slow, http->options.map,
+                                    &http->text);
     quo_usages_render_metrics(&http->options.shared->usages, http->options.map, &http->text);
     quo_backups_render_metrics(&http->options.shared->backups, quo_wall_ms(http->env) / 1000,
                                &http->text);
