@@ -1,12 +1,17 @@
 /* A listing scans a window of partitions at once. The first window is one partition, and it doubles
  * for as long as partitions do not fill the page: few keys are found quickly, and many are not read
- * in vain. */
+ * in vain. Between regions that takes too many round trips, so a namespace that seems to have few
+ * keys is first listed in key order, which takes one. */
 #include "proxy/listing/list.h"
 
 #include <stdlib.h>
 
 #include "api/list.h"
 #include "proxy/listing/held.h"
+#include "quorate/testpoints.h"
+
+/* From this round trip on, a walk through all partitions takes a noticeable time. */
+#define FAR_US 5000u
 
 /* One partition's keys: encoded items (scan.h), as they came. */
 struct block {
@@ -41,6 +46,7 @@ struct list {
     enum quo_status refusal;
     struct quo_receipt receipt;
     struct quo_version newest;
+    bool has_tried_sorted;
     bool has_begun; /* something of the namespace is behind it */
 
     uint32_t first, end; /* the partitions to list: `end` is not among them */
@@ -272,6 +278,93 @@ static bool has_done_enough(const struct list *l)
            quo_job_elapsed_us(&l->job) >= l->want.timeout_ms * UINT64_C(500);
 }
 
+/* The shortcut between regions */
+
+struct placed_key {
+    uint16_t partition;
+    uint16_t index; /* This is its place in the sorted listing. */
+};
+
+static int compare_places(const void *left, const void *right)
+{
+    const struct placed_key *a = left, *b = right;
+
+    return a->partition != b->partition ? a->partition - b->partition : a->index - b->index;
+}
+
+/* Fills the page from a listing of all keys, in the order in which a walk would have found them.
+ * Returns false, with nothing changed, if there is no memory for them. */
+static bool take_sorted_keys(struct list *l, const struct quo_list_answer *all)
+{
+    struct placed_key places[QUO_SCAN_COUNT_MAX];
+    uint32_t count = 0, taken = 0;
+    size_t len = 1;
+
+    for (uint32_t i = 0; i < all->count; i++) {
+        const uint16_t partition = quo_map_partition(l->job.map, l->ns->id, all->keys[i].key);
+
+        if (partition < l->partition)
+            continue;
+        places[count++] = (struct placed_key){partition, (uint16_t)i};
+        len += all->keys[i].key.len;
+    }
+    uint8_t *copies = quo_job_alloc(&l->job, len);
+    if (copies == NULL)
+        return false;
+    qsort(places, count, sizeof *places, compare_places);
+    for (; taken < count && !is_full(l); taken++) {
+        struct quo_listed_key *key = &l->keys[l->count++];
+
+        *key = all->keys[places[taken].index];
+        key->key = quo_slice_put(&copies, key->key);
+        key->record = quo_slice(NULL, 0);
+        l->partition = places[taken].partition;
+        stand_after(l, key->key);
+    }
+    if (taken == count) {
+        l->partition = l->end;
+        l->after_len = 0;
+    }
+    l->newest = quo_version_max(l->newest, all->newest);
+    quo_job_then(&l->receipt, &all->receipt);
+    return true;
+}
+
+static void scan_window(struct quo_job *job);
+
+static void on_sorted_keys(void *context, const struct quo_list_answer *all)
+{
+    struct list *l = context;
+
+    if (all->verdict == QUO_VERDICT_FOUND && !all->more && take_sorted_keys(l, all))
+        finish(l);
+    else
+        scan_window(&l->job);
+}
+
+/* Returns whether a sorted listing has begun. Requires that the walk is between two partitions. */
+static bool try_sorted_listing(struct list *l)
+{
+    struct quo_list_request request = {.ns = l->ns,
+                                       .prefix = quo_slice(l->prefix, l->prefix_len),
+                                       .limit = QUO_SCAN_COUNT_MAX,
+                                       .consistency = l->want};
+    /* A page may begin at the very end of its first partition, so that one proves nothing. */
+    const uint32_t walked = l->partition - l->first - 1;
+    const bool has_few_keys = (uint64_t)l->count * l->end < UINT64_C(2) * walked * request.limit;
+    struct quo_job *job;
+
+    if (l->has_tried_sorted || !has_few_keys || l->value_max != 0 ||
+        l->end != l->job.map->partition_count || l->end - l->partition <= QUO_LIST_WINDOW ||
+        quo_job_elapsed_us(&l->job) < FAR_US ||
+        quo_lateness_farthest_trip_us(l->job.service) < FAR_US || QUO_MUTANT(FAR_LISTING_WALKS))
+        return false;
+    l->has_tried_sorted = true;
+    request.consistency.fallback = 0;
+    request.consistency.timeout_ms = quo_job_left_ms(&l->job);
+    return quo_service_list_sorted(l->job.service, &request, 0, on_sorted_keys, l, &job) == QUO_OK;
+}
+
 static void go_on(struct list *l)
 {
     while (l->pending == 0) {
@@ -282,6 +375,8 @@ static void go_on(struct list *l)
             l->verdict = QUO_VERDICT_FOUND; /* what came before is an answer all the same */
         else if (l->verdict == QUO_VERDICT_FOUND && !has_done_enough(l)) {
             l->window = is_whole ? QUO_MIN(2 * l->window, QUO_LIST_WINDOW) : 1;
+            if (is_whole && try_sorted_listing(l))
+                return;
             ask(l);
             continue;
         }
@@ -290,7 +385,7 @@ static void go_on(struct list *l)
     }
 }
 
-static void scan_first_window(struct quo_job *job)
+static void scan_window(struct quo_job *job)
 {
     struct list *l = QUO_CONTAINER_OF(job, struct list, job);
 
@@ -326,5 +421,5 @@ enum quo_status quo_service_list(struct quo_service *service,
     l->keys = calloc(l->limit, sizeof *l->keys);
     if (l->parts == NULL || l->keys == NULL)
         return quo_job_started(job, QUO_NO_MEMORY, ret_job);
-    return quo_job_start(job, scan_first_window, ret_job);
+    return quo_job_start(job, scan_window, ret_job);
 }
