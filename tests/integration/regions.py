@@ -21,7 +21,7 @@ class RegionsTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.start = Quickstart(cls, QUORATE_TRIP_MS=str(cls.trip_ms))
-        cls.start.first["QUORATE_NODE_PORT"] = str(cls.start.ports.take(9))
+        cls.start.first["QUORATE_NODE_PORT"] = str(cls.start.ports.take(15))
         status, said = cls.start.begin("--regions")
         assert status == 0, said
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration plain
 """quorate try --regions: the README's steps, the page, and the example servers in two regions."""
+import json
 import os
 import re
 import sys
@@ -9,7 +10,7 @@ from typing import Any
 
 import beat
 import browser
-from client import Client
+from client import Client, new_key
 from cluster import ROOT, in_threads, wait_until
 from pages import Shell
 from printed import examples_of
@@ -90,6 +91,28 @@ class FarApart(RegionsTest):
         self.addCleanup(tab.close)
         self.assertRegex(compare_levels(tab, self.start.port),
                          r"another region .*: [1-9]\d* of 20 eventual .* and 0 of 20 session")
+
+
+class Contended(RegionsTest):
+    trip_ms = 100
+
+    def test_all_regions_transfer_between_the_same_accounts(self) -> None:
+        lines = "".join(json.dumps({"ns": "bank", "op": "add", "key": key, "by": by}) + "\n"
+                        for key, by in (("payer", -1), ("payee", 1)))
+
+        def transfer(number: int) -> None:
+            client = Client(self.start.port + number % 3, timeout=60)
+            self.addCleanup(client.close)
+            for _ in range(10):
+                answer = client.request("POST", "/v1/batch?atomic=1", lines.encode(),
+                                        {"Content-Type": "application/x-ndjson", **new_key()})
+                self.assertEqual(answer.status, 200, answer)
+        in_threads(transfer, 6)
+        self.assertEqual(ask(self.start.port, "GET", "/v1/kv/bank/payee").body, b"60")
+        self.assertRegex(ask(self.start.port, "GET", "/metrics").body,
+                         rb"\nquo_consensus_forwarded_in_total [1-9]")
+        page = json.loads(ask(self.start.port + 1, "GET", "/v1/kv/bank").body)
+        self.assertEqual((len(page["keys"]), page["cursor"]), (2, None))
 
 
 class Close(RegionsTest):

@@ -69,7 +69,7 @@ def check_stopped(processes: Processes, names: List[str]) -> None:
               for one in folder.map().get(kind, ()) if not folder.has_regions}
     for name in (name for name in names if not processes.pid(name)):
         check_free(name, [mapped.get(name), *(folder.port(name, setting)
-                                              for setting in ("listen", "admin", "tls"))])
+                                              for setting in ("listen", "admin", "tls", "peers"))])
 
 
 def check_free(name: str, ports: List[Optional[int]]) -> None:

@@ -1,6 +1,6 @@
 """The network between the regions of a local cluster: python3 relay.py FOLDER/relay.conf
 
-The map names a port of this program for each node. It passes connections on to the node, and delays
+The map names a port of this program for each node and proxy. It passes connections on, and delays
 those that come from another region. While a file FOLDER/cut-REGION exists, it refuses those that
 cross that region's border; SIGHUP makes it drop the open ones.
 """
