@@ -1,11 +1,12 @@
-"""A bank next to a feed that asks for ten times what the cluster can take, or next to the cluster's
-own work. See README.md.
+"""A bank next to a feed that asks for ten times what the cluster can take, to a crowd of readers,
+or to the cluster's own work. See README.md.
 
 The bank sends 100 transfers and 100 strong reads a second with the default timeout, to the same
 proxy as the feed. Exit status: 0, or 1 if a goal was missed.
 """
 import argparse
 import concurrent.futures
+import contextlib
 import dataclasses
 import json
 import os
@@ -19,6 +20,7 @@ import typing
 
 import generators
 import postgres
+from flood_crowds import CLIENTS, CROWDS, PHOTOS, photo_path, put_photos
 from flood_disks import Disks
 from flood_site import BANK_RATE, LINES, Result, Site
 from flood_work import WORK
@@ -28,11 +30,13 @@ from systems import BIN, fill, http_request, prepare, write_requests
 POSTS, BATCH_LINES = 50000, 200
 PHASE_SECONDS = 5  # The measurements before a flood take at most this long.
 SLICE_SECONDS = 3  # The cluster's own work is measured in slices, and the worst one counts.
+QUIET_SECONDS = 1.2  # After this long, a proxy has forgotten that the bank is active.
 OURS, OTHER, POSTGRES = "Quorate", "--against", "PostgreSQL"
 Figures: typing.TypeAlias = dict[str, float]
 COLUMNS = {"failed": "bank: failed", "rest": "transfers' p99 in ms: alone", "p99": "beside",
            "reads": "reads' p99", "alone": "feed a second: alone", "beside": "beside the bank",
            "flood": "in the flood", "closed": "its connections: closed", "broken": "broken",
+           "served": "crowd: served", "lost": "links lost",
            "seconds": "work: s", "node": "MiB: node", "proxy": "proxy"}
 
 
@@ -44,6 +48,10 @@ def small_writes() -> typing.Iterator[bytes]:
 def large_values() -> typing.Iterator[bytes]:
     for photo in range(100):
         yield http_request("PUT", f"/v1/kv/social/photo{photo}?level=eventual", os.urandom(1 << 20))
+
+
+def photos() -> typing.Iterator[bytes]:
+    return (http_request("GET", photo_path(number)) for number in range(PHOTOS))
 
 
 def batches() -> typing.Iterator[bytes]:
@@ -87,6 +95,7 @@ class Feed:
 
 FEEDS = {"small": Feed(small_writes, (64, 512), 10000),
          "large": Feed(large_values, (4, 16), 320),
+         "photos": Feed(photos, (4, 32), CLIENTS),
          "batches": Feed(batches, (4, 32), 2000, ("--body", '"failed":0,"unknown":0')),
          "listings": Feed(listings, (4, 16), 2000),
          "homes": Feed(home_feeds, (4, 32), 2000, ("--body", '"timeline"')),
@@ -110,6 +119,8 @@ POSTGRES_CLIENTS = 48  # of the bank, and of the flood
 
 
 def fill_for(feed: Feed, port: int) -> None:
+    if feed.requests is photos:
+        put_photos(port)
     if feed.requests in (listings, feeds_and_gets):
         fill(port, (http_request("PUT", f"/v1/kv/social/post%2F{number:06}?timeout=30s",
                                  os.urandom(150).hex().encode()) for number in range(POSTS)))
@@ -137,25 +148,38 @@ def measure_feed(site: Site, feed: Feed, seconds: int) -> Figures:
             "flood": fed["succeeded"] / seconds, "closed": fed["closed"], "broken": fed["broken"]}
 
 
-def measure_work(site: Site, name: str, seconds: int) -> Figures:
-    """The work is repeated until the bank has been measured beside it for so long."""
-    def timed(work: typing.Callable[[], object]) -> float:
+def measure_beside(site: Site, work: typing.Callable[[], object],
+                   slices: list[tuple[Result, Result, Result]]) -> float:
+    """Adds slices of the bank's results until the work is done, and returns how long that took."""
+    def timed() -> float:
         began = time.monotonic()
         work()
         return time.monotonic() - began
 
-    rest = site.measure(min(seconds, PHASE_SECONDS))[0]
-    slices, took = list[tuple[Result, Result, Result]](), []
-    while len(slices) * SLICE_SECONDS < seconds:
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            work = pool.submit(timed, WORK[name](site))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        running = pool.submit(timed)
+        slices.append(site.measure(SLICE_SECONDS))
+        while not running.done():
             slices.append(site.measure(SLICE_SECONDS))
-            while not work.done():
-                slices.append(site.measure(SLICE_SECONDS))
-        took.append(work.result())
+    return running.result()
+
+
+def measure_work(site: Site, name: str, seconds: int) -> Figures:
+    """The work, or the crowd, is repeated until the bank has been measured for so long."""
+    rest = site.measure(min(seconds, PHASE_SECONDS))[0]
+    slices, took, served = list[tuple[Result, Result, Result]](), [], list[int]()
+    while len(slices) * SLICE_SECONDS < seconds:
+        if name in WORK:
+            took.append(measure_beside(site, WORK[name](site), slices))
+            continue
+        with contextlib.ExitStack() as connections:
+            crowd = CROWDS[name](site, connections)
+            time.sleep(QUIET_SECONDS)
+            took.append(measure_beside(site, lambda: served.append(crowd()), slices))
     return {"rest": rest["p99_us"] / 1000, "seconds": statistics.median(took),
             "p99": max(one[0]["p99_us"] for one in slices) / 1000,
-            "reads": max(one[1]["p99_us"] for one in slices) / 1000}
+            "reads": max(one[1]["p99_us"] for one in slices) / 1000,
+            **({"served": min(served)} if served else {})}
 
 
 def measure_quorate(disks: Disks, programs: pathlib.Path, name: str, seconds: int) -> Figures:
@@ -163,6 +187,8 @@ def measure_quorate(disks: Disks, programs: pathlib.Path, name: str, seconds: in
     with site:
         figures = (measure_feed(site, FEEDS[name], seconds) if name in FEEDS
                    else measure_work(site, name, seconds))
+        if name not in WORK:  # The cluster's own work stops nodes.
+            figures["lost"] = site.proxies[0].metric("quo_peer_disconnects_total")
         node, proxy = site.peak_mib()
     return {**figures, "failed": site.failed, "node": node, "proxy": proxy}
 
@@ -193,7 +219,12 @@ def find_misses(name: str, runs: dict[str, list[Figures]], mb_per_s: int | None)
 
     p99, is_bulk = median("p99"), name == "large" or name in WORK
     goals = {"no request of the bank fails": not any(one["failed"] for one in runs[OURS])}
-    if not is_bulk:
+    goals["no link is lost"] = not any(one.get("lost") for one in runs[OURS])
+    if name == "followers":
+        goals["every follower is told"] = all(one["served"] == CLIENTS for one in runs[OURS])
+    if name in CROWDS:
+        goals["the proxy stays under 512 MiB"] = median("proxy") < 512
+    elif not is_bulk:
         goals["the p99 is within 100 ms"] = max(p99, median("reads")) <= 100
     elif mb_per_s:
         goals["the p99 is within three times its value alone, plus the time for 8 MiB"] = (
@@ -217,7 +248,7 @@ def format_range(runs: list[Figures], figure: str) -> str:
 
 def parse_arguments(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="run --flood", description=__doc__)
-    floods = [*FEEDS, *WORK]
+    floods = [*FEEDS, *CROWDS, *WORK]
     parser.add_argument("--only", nargs="+", choices=floods, default=floods, metavar="FLOOD",
                         help=f"of {', '.join(floods)} (all)")
     parser.add_argument("--seconds", type=int, default=10, help="of each flood (10)")
