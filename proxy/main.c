@@ -274,8 +274,11 @@ int main(int argc, char **argv)
     common.sources.build = QUO_BUILD;
     common.sources.name = quo_proxy_is_in_map(&common) ? settings->name : "";
     common.sources.loops = choose_loops();
+    common.sources.body_bytes = &common.shared.bodies.held;
+    common.sources.answer_bytes = &common.shared.answers.held;
     common.sources.clocks = &common.node_clocks;
-    common.shared.bodies_max = settings->bodies_max << 20;
+    common.shared.bodies.max = settings->bodies_max << 20;
+    common.shared.answers.max = settings->answers_max << 20;
     pthread_mutex_init(&common.shared.backups.lock, NULL);
     raise_descriptors();
     ports = quo_proxy_listen(&common);

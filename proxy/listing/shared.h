@@ -7,8 +7,9 @@
 
 /* A caller that waits for a listing. It sets `answer` and `context`, and zeroes the rest. */
 struct quo_listener {
-    /* Gets the listing as from quo_service_list_sorted, or NULL: there was no room for one. */
-    quo_list_fn *answer;
+    /* Gets the listing as from quo_service_list_sorted, or NULL: there was no room for one.
+     * Returns about how many bytes it has made of it. */
+    size_t (*answer)(void *context, const struct quo_list_answer *list);
     void *context;
     struct quo_listener *next, **link; /* Its group's list; `link` is NULL unless it waits. */
 };

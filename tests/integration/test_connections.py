@@ -205,8 +205,11 @@ class Limits(unittest.TestCase):
             begin = (f"PUT {path} HTTP/1.1\r\nHost: x\r\n"
                      f"Content-Length: {12 << 20}\r\n\r\n").encode()
             sockets = [connect(proxy.http_port) for _ in range(3)]
-            for s in sockets:
-                s.sendall(begin)
+            for s in sockets[:2]:
+                s.sendall(begin + bytes((12 << 20) - 1))
+            wait_until(lambda: metric(proxy, "quo_http_held_body_bytes") == (24 << 20) - 2, 10,
+                       "the bodies have arrived")
+            sockets[2].sendall(begin)
             wait_until(lambda: metric(proxy, "quo_http_requests_over_body_memory_total") == 1, 10,
                        "one is refused")
             refused = select.select(sockets, [], [])[0][0]
@@ -214,7 +217,7 @@ class Limits(unittest.TestCase):
             self.assertEqual((status, json.loads(body)["type"]), (503, "/problems/overloaded"))
             for s in sockets:
                 if s is not refused:
-                    s.sendall(bytes(12 << 20) + begin + bytes(12 << 20))
+                    s.sendall(bytes(1) + begin + bytes(12 << 20))
                     self.assertEqual([read_answer(s)[0], read_answer(s)[0]], [204, 204])
                 s.close()
 

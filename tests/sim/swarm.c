@@ -410,7 +410,7 @@ static void draw_deletions(uint64_t seed, struct sim_swarm *s)
     if (s->kind != QUO_KIND_CRDT || s->collection_ops > 0 || !sim_chance(&rng, 300))
         return;
     s->deletes_collections = true;
-    s->collection_ops = (uint32_t)sim_between(&rng, 40, 160);
+    s->collection_ops = (uint32_t)sim_between(&rng, 20, 100);
     s->collection_wait_ms = (uint32_t)sim_between(&rng, 5, 100);
     s->keyed_max = (uint32_t)sim_between(&rng, 1, 4);
     s->ops_max = 256;
@@ -494,6 +494,12 @@ static void draw_overload(uint64_t seed, struct sim_swarm *s)
     s->limits.scans = 1;
     s->limits.guaranteed = (uint32_t)sim_between(&rng, 500, 20000);
     s->limits.wait_ms = (uint32_t)sim_between(&rng, 1, 60);
+    s->limits.bulk.above = (uint32_t)sim_between(&rng, 40, 160);
+    s->limits.bulk.bulky_bytes = (uint32_t)sim_between(&rng, 1, 60);
+    s->limits.bulk.unnoticed_rate = (uint32_t)sim_between(&rng, 300, 3000);
+    s->limits.small_answer = (uint32_t)sim_between(&rng, 0, 100);
+    if (sim_chance(&rng, 700))
+        s->limits.unsent_bytes = (uint32_t)sim_between(&rng, 1, 8);
 }
 
 /* A follower of changes and a chain of backups, more often where there is much to go wrong. This

@@ -318,6 +318,12 @@ static void add_proxy_gauges(const struct quo_http_sources *sources, struct quo_
     add_gauge(text, "quo_http_requests_waiting", "Requests that are waiting for their response.",
               sum_counter_over_loops(sources, HTTP(requests), 0) - ended +
                   sum_counter_over_loops(sources, HTTP(uploads_waiting), 0));
+    add_gauge(text, "quo_http_held_body_bytes",
+              "Bytes of request bodies that count for bodies_max.",
+              sources->body_bytes != NULL ? *sources->body_bytes : 0);
+    add_gauge(text, "quo_http_held_answer_bytes",
+              "Bytes of unread answers that count for answers_max.",
+              sources->answer_bytes != NULL ? *sources->answer_bytes : 0);
     add_gauge(text, "quo_session_unconfirmed_seconds",
               "Age of the oldest version that a session has seen, and that no quorum is known to "
               "have, rounded up; 0 if there is none.",

@@ -19,6 +19,8 @@
 /* No member is further away than this, and a new route is believed at 30 ms a minute. */
 #define DISTANCE_MAX_US UINT64_C(250000)
 #define DISTANCE_RISES_ONE_IN 2000u
+/* A line that delivers at this rate, 200 Mbit/s, is busy and not thin. */
+#define GOOD_BYTES_PER_US 25u
 
 /* Returns the average as it would be if the timed request were answered now. */
 static uint64_t average_wait_us(const struct quo_lateness *member, uint64_t now_us)
@@ -52,12 +54,27 @@ void quo_lateness_on_request(struct quo_lateness *member, uint64_t id, uint64_t 
     if (member->asked_us != 0)
         return;
     member->id = id;
+    member->sending_before_us = member->sending_us;
     member->asked_us = now_us;
+}
+
+/* [B17] A request that waits behind a crowd's answers says nothing about its node. */
+static void note_large_reply(struct quo_lateness *member, size_t bytes, uint64_t now_us)
+{
+    member->sending_us += bytes / GOOD_BYTES_PER_US;
+    const uint64_t explained_us = member->sending_us - member->sending_before_us;
+    if (member->asked_us == 0 ||
+        explained_us < QUO_MAX(now_us - member->asked_us, QUO_LATE_MARGIN_US))
+        return;
+    member->asked_us = 0;
+    stop_timing(member, now_us);
 }
 
 void quo_lateness_on_frame(struct quo_lateness *member, const struct quo_frame *frame,
                            uint64_t now_us)
 {
+    if (frame->body.len > QUO_INLINE_VALUE_MAX && frame->id != member->id)
+        note_large_reply(member, frame->body.len, now_us);
     if (member->asked_us == 0 || frame->id != member->id)
         return;
     const uint64_t took_us = QUO_MIN(now_us - member->asked_us + 1, DISTANCE_MAX_US);

@@ -29,7 +29,9 @@ struct quo_lateness {
     uint64_t slow_disk_until_us; /* A node's own report of a slow disk counts until then. */
     uint64_t pinged_until_us;    /* A proxy is pinged until then, and while it is late. */
     uint64_t silent_since_us;    /* When a proxy was first pinged since its last answer. */
-    uint32_t slow_count;         /* So many timed requests were slow since it became overdue. */
+    /* The time that its large replies have needed on a good line: by now, and by `asked_us`. */
+    uint64_t sending_us, sending_before_us;
+    uint32_t slow_count; /* So many timed requests were slow since it became overdue. */
     bool is_late;
     bool stays_late; /* It has been overdue for several seconds, so operators may need to know. */
 };

@@ -3,11 +3,6 @@
 #include "quorate/testpoints.h"
 
 #define SECOND_US UINT64_C(1000000)
-/* A commit with this much bulk is bulky. */
-#define BULKY_BYTES (256u * 1024)
-/* So much bulk a second goes unnoticed, and a writer may be this far ahead of that rate. */
-#define UNNOTICED_RATE (1024u * 1024)
-#define AHEAD_US (BULKY_BYTES * SECOND_US / UNNOTICED_RATE)
 /* A small write claims the disk for this long, so rare ones cost a flood little. */
 #define NEED_US 100000u
 /* A rest takes this share of the time that the bulk took, so the bulk keeps over two thirds. */
@@ -16,13 +11,15 @@
 /* The quickest commit is forgotten after one or two periods, since a disk can become slower. */
 #define PERIOD_US (10 * SECOND_US)
 
+/* A writer may be one bulky commit ahead of the rate that goes unnoticed. */
 static bool note_bulk(struct quo_disk_turns *turns, uint32_t writer, size_t bytes, uint64_t now_us)
 {
+    const uint32_t rate = turns->limits->unnoticed_rate;
     uint64_t *allowance_us = &turns->allowance_us[writer];
 
-    *allowance_us = QUO_MIN(QUO_MAX(*allowance_us, now_us) + bytes * SECOND_US / UNNOTICED_RATE,
-                            now_us + SECOND_US);
-    if (*allowance_us <= now_us + AHEAD_US)
+    *allowance_us =
+        QUO_MIN(QUO_MAX(*allowance_us, now_us) + bytes * SECOND_US / rate, now_us + SECOND_US);
+    if (*allowance_us <= now_us + turns->limits->bulky_bytes * SECOND_US / rate)
         return false;
     turns->flooder = writer;
     turns->flooded_until_us = now_us + SECOND_US;
@@ -32,7 +29,7 @@ static bool note_bulk(struct quo_disk_turns *turns, uint32_t writer, size_t byte
 bool quo_disk_turns_note_write(struct quo_disk_turns *turns, uint32_t writer, size_t bytes,
                                uint64_t now_us)
 {
-    if (bytes > QUO_BULK_ABOVE)
+    if (bytes > turns->limits->above)
         return (note_bulk(turns, writer, bytes, now_us) || QUO_MUTANT(REST_HOLDS_ALL)) &&
                now_us < turns->needed_until_us;
     if (now_us < turns->flooded_until_us && writer != QUO_WRITER_CLUSTER &&
@@ -82,7 +79,7 @@ static void note_small_commit(struct quo_disk_turns *turns, uint64_t took_us, ui
  */
 void quo_disk_turns_begin_commit(struct quo_disk_turns *turns, size_t bulk_bytes, uint64_t now_us)
 {
-    turns->is_writing_bulk = bulk_bytes >= BULKY_BYTES;
+    turns->is_writing_bulk = bulk_bytes >= turns->limits->bulky_bytes;
     if (turns->is_writing_bulk && turns->owed_us > 0)
         turns->owed_us = QUO_MAX(turns->owed_us - (int64_t)(now_us - turns->bulk_ended_us),
                                  -(int64_t)quickest_us(turns, now_us));

@@ -10,13 +10,18 @@
 #include "quorate/base.h"
 #include "quorate/limits.h"
 
-/* A write of more bytes is bulk. The history that a busy key carries never makes it so. */
-#define QUO_BULK_ABOVE QUO_RECORD_OVERHEAD_MAX
+struct quo_bulk_limits {
+    uint32_t above;          /* A write of more bytes is bulk. */
+    uint32_t bulky_bytes;    /* A commit with this much bulk is bulky. */
+    uint32_t unnoticed_rate; /* So many bytes of bulk a second take no turns. */
+};
+
 /* Repairs, moves and handed-over hints count as a writer of their own, after the namespaces. */
 #define QUO_WRITER_CLUSTER QUO_NAMESPACES_MAX
 
-/* Zero-initialise. */
+/* The owner sets the first member, and zeros the others. */
 struct quo_disk_turns {
+    const struct quo_bulk_limits *limits;
     /* For each writer, the time up to which its bulk has used up the rate that goes unnoticed. */
     uint64_t allowance_us[QUO_WRITER_CLUSTER + 1];
     uint32_t flooder;          /* The writer that last went beyond that rate. */

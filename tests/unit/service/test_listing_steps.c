@@ -181,6 +181,12 @@ TEST(a_collection_is_read_only_if_its_first_record_leaves_a_doubt)
     ENDURE("c cb", 3, NAMES, .of = TIMELINE);
 }
 
+static size_t take_shared_keys(void *context, const struct quo_list_answer *list)
+{
+    take_keys(context, list);
+    return 0;
+}
+
 TEST(only_equal_requests_share_a_listing)
 {
     static struct quo_listener listeners[11];
@@ -200,7 +206,7 @@ TEST(only_equal_requests_share_a_listing)
     r[8].prefix = r[9].after = quo_slice_of("c");
     for (size_t i = 0; i < QUO_COUNT(r); i++) {
         const int sent = w.count;
-        listeners[i].answer = take_keys;
+        listeners[i].answer = take_shared_keys;
         assert_int_equal(quo_service_list_shared(service, &r[i], i == 1 ? 0 : 100, &listeners[i]),
                          QUO_OK);
         world_end_turn(&w);

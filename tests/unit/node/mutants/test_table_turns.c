@@ -68,6 +68,18 @@ TEST(the_disk_has_one_piece_at_a_time_and_nothing_is_left_for_the_final_sync)
     quo_mutant_planted = QUO_MUTANT_NONE;
 }
 
+/* A piece that takes its turn needs two calls. */
+TEST(pieces_take_no_turns_at_a_disk_whose_time_is_mostly_latency)
+{
+    quo_table_turns_set_sync_time(60000000);
+    write_two_tables(true);
+    assert_int_equal(calls, 40);
+    assert_int_equal(whole_files, 40);
+    quo_table_turns_set_sync_time(1000);
+    assert_int_equal(write_two_tables(true), 0);
+    assert_int_equal(calls, 80);
+}
+
 TEST(no_table_waits_while_nobody_needs_the_disk)
 {
     assert_int_not_equal(write_two_tables(false), 0);

@@ -76,6 +76,24 @@ TEST(lateness_counts_for_operators_if_it_lasts_and_ends_by_itself)
     assert_false(lateness_of(0)->is_late || lateness_of(0)->stays_late);
 }
 
+static bool is_late_behind_answers(size_t bytes_per_ms)
+{
+    const struct quo_frame other = {.id = 8, .body.len = 10 * bytes_per_ms};
+
+    restart_at_distances(MS(0));
+    for (int i = 0; i < 200; i++) {
+        keep_asking(10, MS(NEVER));
+        quo_lateness_on_frame(lateness_of(0), &other, f.mono_us);
+    }
+    return lateness_of(0)->is_late;
+}
+
+TEST(a_line_that_is_busy_makes_no_node_late_but_a_thin_one_does)
+{
+    assert_false(is_late_behind_answers(100000));
+    assert_true(is_late_behind_answers(2000));
+}
+
 TEST(one_lost_request_raises_no_alarm)
 {
     restart_at_distances(MS(0));

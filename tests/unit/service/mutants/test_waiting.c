@@ -2,6 +2,7 @@
  * between a read and the wish to hear of one. */
 #include "tests/unit/service/fake.h"
 
+#include "proxy/service/wait/waits.h"
 #include "quorate/testpoints.h"
 
 #define WAIT_MS 60000u
@@ -16,6 +17,8 @@ static struct {
     bool is_silent;   /* nobody answers */
     uint32_t ttl_ms;  /* of what is held; 0: it stays */
     unsigned queries; /* that came */
+    unsigned values;  /* So many replies had the large value. */
+    bool is_large, lacks_memory;
 } w;
 
 static int setup(void **state)
@@ -64,6 +67,18 @@ static void reply_with_ttl(const struct fake_frame *frame)
     fake_deliver(&f, frame->peer, frame->id, &reply);
 }
 
+static void reply_with_large_value(const struct fake_frame *frame)
+{
+    static char value[(1 << 20) + 1];
+    struct quo_msg_query query;
+
+    assert_int_equal(quo_msg_query_decode(quo_slice(frame->body, frame->body_len), &query), QUO_OK);
+    const bool is_wanted = query.value_max > sizeof value;
+    memset(value, 'v', sizeof value - 1);
+    w.values += is_wanted;
+    fake_reply_query(&f, frame, w.held, is_wanted ? value : NULL);
+}
+
 /* Replicas take what was sent, in its order. */
 static void take_frames(void)
 {
@@ -76,6 +91,8 @@ static void take_frames(void)
         w.queries++;
         if (w.ttl_ms > 0)
             reply_with_ttl(&frame);
+        else if (w.is_large)
+            reply_with_large_value(&frame);
         else
             fake_reply_query(&f, &frame, w.held, w.held != 0 ? "v" : NULL);
     }
@@ -320,4 +337,136 @@ TEST(so_many_wait_and_no_more)
     assert_int_equal(
         quo_service_wait_for_key(f.service, &request, WAIT_MS, is_news, keep_answer, &a, &ticket),
         QUO_BUSY);
+}
+
+static unsigned told;
+
+static void count_told(void *context, const struct quo_response *response)
+{
+    (void)context;
+    assert_int_equal(response->verdict, QUO_VERDICT_FOUND);
+    told++;
+}
+
+/* So many clients begin to wait for a change of a large value that they know. */
+static void follow_large_value(uint32_t count)
+{
+    struct quo_request request = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
+    quo_ticket ticket;
+
+    request.consistency.timeout_ms = 10000;
+    w.is_large = true;
+    w.held = w.known = 5;
+    told = w.values = 0;
+    while (count-- > 0)
+        assert_int_equal(quo_service_wait_for_key(f.service, &request, WAIT_MS, is_news, count_told,
+                                                  &a, &ticket),
+                         QUO_OK);
+    pass(0);
+}
+
+TEST(a_crowd_reads_a_window_at_a_time_and_all_are_told)
+{
+    follow_large_value(64);
+    assert_int_equal(w.values, 32);
+    pass(0);
+    assert_int_equal(w.values, 32 + 8);
+    pass(200);
+    change(6);
+    pass(0);
+    assert_int_equal(told, 32);
+    pass(200);
+    assert_int_equal(told, 64);
+    quo_mutant_planted = QUO_MUTANT_WAITS_UNPACED;
+    follow_large_value(64);
+    assert_int_equal(w.values, 64);
+}
+
+TEST(reads_that_hang_hold_up_other_waits_only_briefly)
+{
+    w.is_silent = true;
+    follow_large_value(80);
+    pass(600);
+    w.is_silent = false;
+    follow_large_value(1);
+    assert_int_equal(w.values, 1);
+}
+
+TEST(a_first_read_that_fails_in_a_crowd_is_tried_again)
+{
+    w.is_silent = true;
+    follow_large_value(200);
+    f.mono_us += 10000000;
+    w.is_silent = w.is_large = false;
+    w.held = 6;
+    pass(1000);
+    assert_int_equal(told, 200);
+}
+
+TEST(a_large_value_is_read_again_only_when_it_has_changed)
+{
+    follow_large_value(1);
+    pass(3 * QUO_WAIT_READ_MS + 1000);
+    assert_int_equal(w.values, 1);
+    w.held = 6; /* No node reports this. */
+    pass(QUO_WAIT_READ_MS);
+    assert_int_equal(told, 1);
+    quo_mutant_planted = QUO_MUTANT_WAIT_REREADS_VALUE;
+    follow_large_value(1);
+    pass(3 * QUO_WAIT_READ_MS + 1000);
+    assert_int_equal(w.values, 4);
+}
+
+static bool has_room(void *context, size_t bytes)
+{
+    (void)context, (void)bytes;
+    return !w.lacks_memory;
+}
+
+TEST(news_waits_for_memory_without_being_read_again_and_again)
+{
+    quo_waits_limit_answers(f.service, has_room);
+    w.lacks_memory = true;
+    follow_large_value(1);
+    change(6);
+    pass(WAIT_MS + 1000);
+    assert_int_equal(told, 0);
+    assert_int_equal(w.values, 2);
+    w.lacks_memory = false;
+    pass(100);
+    assert_int_equal(told, 1);
+}
+
+/* The replica that is asked for the value replies shortly before the timeout, and the others at
+ * once. Returns whether the read has succeeded. */
+static bool takes_late_value(void)
+{
+    const struct quo_request request = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
+    struct quo_msg_query query;
+
+    f.first = f.count;
+    memset(&a, 0, sizeof a);
+    fake_submit(&f, &request, &a);
+    const struct fake_frame first = fake_next(&f, QUO_MESSAGE_QUERY);
+    for (int percent = 0; percent < 95; percent++) {
+        while (f.first < f.count) {
+            const struct fake_frame frame = fake_next(&f, QUO_MESSAGE_QUERY);
+
+            assert_int_equal(quo_msg_query_decode(quo_slice(frame.body, frame.body_len), &query),
+                             QUO_OK);
+            if (query.value_max <= QUO_INLINE_VALUE_MAX)
+                fake_reply_query(&f, &frame, 5, NULL);
+        }
+        f.mono_us += request.consistency.timeout_ms * UINT64_C(10);
+        quo_service_expire(f.service, f.mono_us);
+    }
+    fake_reply_query(&f, &first, 5, "v");
+    return a.calls == 1 && a.response.verdict == QUO_VERDICT_FOUND;
+}
+
+TEST(a_value_that_has_waited_at_its_link_still_counts)
+{
+    assert_true(takes_late_value());
+    quo_mutant_planted = QUO_MUTANT_LATE_VALUE_IGNORED;
+    assert_false(takes_late_value());
 }
