@@ -56,6 +56,8 @@ class Random(GuardedTest):
 
     def replace(self, act: Callable[[Any], object] = lambda _: None) -> int:
         """Calls `act` at a random step, unless the command ends earlier. Judges the result."""
+        left, actions = self.chance.randrange(20, 300) * (len(self.prefixes) or 1), [act]
+
         def step(_: bytes) -> None:
             nonlocal left
             # A command has a fence while it writes, and those steps matter most.
@@ -63,7 +65,6 @@ class Random(GuardedTest):
             if left < 0 and actions:
                 actions.pop()(run)
 
-        left, actions = self.chance.randrange(20, 300) * (len(self.prefixes) or 1), [act]
         fences, self.relay.before = set(self.cluster.folder.glob("quorate/fences/*/fence")), step
         run = subprocess.Popen([*self.words, *(f"--namespace={one}" for one in self.names),
                                 *(f"--prefix={one}" for one in self.prefixes)], **UNATTENDED)

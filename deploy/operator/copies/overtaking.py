@@ -64,18 +64,18 @@ def _parse(item: Item) -> Document:
 
 class Lookout:
     """Watches one prefix of a namespace. It has to be made before the restore reads that. Threads
-    may share it, if nothing else uses the `database`. Unless it `expects_clients`, a long time
-    before the first write is a pause too."""
+    may share it, if nothing else uses the `database`. Unless it `expects_clients`, it also gives
+    way to values that were written before its first check."""
 
     def __init__(self, connections: Connections, namespace: Document, prefix: bytes,
                  heartbeat: Heartbeat, database: sqlite3.Connection, expects_clients: bool) -> None:
         self._connections, self._namespace, self._name = connections, namespace, namespace["name"]
         self._query = f"limit=1000&prefix={urllib.parse.quote(prefix, safe='')}"
         self._heartbeat, self._frozen = heartbeat, heartbeat.count_frozen_seconds()
-        self._written, self._has_written = Index(database), False  # during pauses, by anybody
+        self._written = Index(database)  # Anybody may have written these, this restore too.
         self._lock, self._why_overtaken = threading.Lock(), ""
         self._first_check = self._last_check = self._next_look = 0.0
-        self._made = None if expects_clients else time.time()
+        self._expects_clients = expects_clients
         self._position = self._find_position()
 
     def _find_position(self) -> str:
@@ -95,11 +95,11 @@ class Lookout:
                 yield {**page, "changes": [one for one in page["changes"] if "etag" not in one
                                            or time_of_etag(one["etag"]) >= since]}
 
-    def find_new_value(self) -> Optional[Subject]:
-        """Returns a key that has got a value since the start. Other items of the feed do not count,
-        because expiry and repair cause those too."""
-        return next((subject_of(one) for page in self._read_changes() for one in page["changes"]
-                     if "etag" in one), None)
+    def find_new_values(self) -> Iterator[Subject]:
+        """Yields the keys that have got a value since the start. Other items of the feed do not
+        count, because expiry and repair cause those too."""
+        return (subject_of(one) for page in self._read_changes() for one in page["changes"]
+                if "etag" in one)
 
     def check(self, client: Client, items: List[Item], clock: Callable[[], float]) -> None:
         """Raises Overtaken unless these lines may be sent now. The clock is the cluster's."""
@@ -107,8 +107,8 @@ class Lookout:
             if self._why_overtaken:
                 raise Overtaken(self._why_overtaken)
             if not self._first_check:
+                self._written.add([] if self._expects_clients else self.find_new_values())
                 self._first_check = self._last_check = clock()
-                self._last_check -= time.time() - self._made if self._made else 0
             if (began := clock()) >= self._next_look:
                 self._refuse_rival(client, items[-1], began)
                 position = self._find_position()
@@ -120,7 +120,7 @@ class Lookout:
             while self._has_paused(clock()):
                 self._catch_up()
                 self._last_check = clock()
-            if self._has_written:
+            if any(self._written):
                 self._refuse_written([item.origin or item for item in items])
             self._last_check = clock()
 
@@ -132,7 +132,6 @@ class Lookout:
         frozen, position = self._heartbeat.count_frozen_seconds(), ""
         for page in self._read_changes():
             self._written.add(map(subject_of, page["changes"]))
-            self._has_written |= bool(page["changes"])
             position = page["position"] if page["complete"] else ""
         if not position and frozen - self._frozen > STALLED_SECONDS:
             raise self._give_up(f"the change feed cannot tell what was written to {self._name} "
