@@ -190,8 +190,6 @@ class Connections(ClusterTest):
 
     def test_outcomes_are_true_with_a_fetch_that_resends(self) -> None:
         """The first copy of each write takes effect, and the client sees the second's answer."""
-        self.q.put("default", "erased", "1", level="strong")
-        self.q.put("default", "erased", "2", level="eventual")
         self.assertEqual(self.in_node("""
             const outage = (seconds) => new Response(JSON.stringify({ outcome: 'not-applied',
                 type: '/problems/quorum-unavailable', title: '-' }),
@@ -202,14 +200,25 @@ class Connections(ClusterTest):
                 await (await fetch(target, message)).text();
                 return answers.pop() ?? fetch(target, message);
             } }), name = (error) => error.name;
-            const { etag } = await client().get('default', 'erased');
             console.log(JSON.stringify([
                 await client(outage(3600)).add('bank', 'twice').catch(name),
                 await client(outage(0)).add('bank', 'twice'),
-                await client().add('bank', 'twice', 1, { isExact: false, max: 3 }),
-                await client().add('bank', 'twice', 1, { isExact: false, max: 3 }).catch(name),
-                await client().put('default', 'erased', '3', { ifMatch: etag }).catch(name),
-            ]));""", self.url), ["OutcomeUnknown", 2, 3, "ConditionFailed", "OutcomeUnknown"])
+                await client().add('bank', 'twice', 1, { max: 3 }),
+                await client().add('bank', 'twice', 1, { max: 3 }).catch(name),
+            ]));""", self.url), ["OutcomeUnknown", 2, 3, "ConditionFailed"])
+
+    def test_a_wrapped_fetch_changes_no_write_without_an_idempotency_key(self) -> None:
+        """Tracing libraries and web frameworks wrap fetch(), and resend nothing."""
+        self.q.put("default", "erased", "1", level="strong")
+        self.q.put("default", "erased", "2", level="eventual")
+        self.assertEqual(self.in_node("""
+            const q = new Quorate(url, { timeout: 600000, fetch: (...given) => fetch(...given) });
+            const name = (error) => error.name;
+            console.log(JSON.stringify([
+                await q.put('default', 'erased', '3', { onlyNew: true }).catch(name),
+                await q.add('bank', 'inexact', 2, { isExact: false, max: 1 }).catch(name),
+            ]));""", self.relay.url), 2 * ["ConditionFailed"])
+        self.assertNotIn("idempotency-key", self.relay.requests[-1].lower())
 
     def test_only_the_plain_dispatcher_is_trusted_to_send_once(self) -> None:
         self.relay.plan([], "outage")

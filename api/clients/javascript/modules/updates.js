@@ -3,6 +3,7 @@ import { etagOf, valueOf } from './answers.js';
 import { conditionOf, contentOf, matching, need, ttlOf } from './arguments.js';
 import { newKey } from './call.js';
 import { ConditionFailed, NotApplied, QuorateError, recast, unlessNotFound } from './errors.js';
+import { IS_BROWSER } from './limits.js';
 import { about } from './requests.js';
 
 // After a conflict, update() waits up to this long; the limit doubles with each one.
@@ -60,6 +61,9 @@ export async function update(sender, namespace, key, change, options) {
             return Object.assign(valueOf(answer, etagOf(answer)),
                 { bytes: body, contentType: headers['Content-Type'] ?? null });
         } catch (error) {
+            // Without a key, the conflict may be with the browser's own first attempt.
+            if (IS_BROWSER && !call.key && error instanceof ConditionFailed)
+                throw recast(error, 'unknown');
             isDone = tookEffectEarlier(error, fail);
             if (!isDone && !call.hasTimeAfter(pause))
                 fail(error);
