@@ -49,7 +49,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if self.server.delay:
             time.sleep(self.server.delay)
-        is_aside = self.command == "OPTIONS" or self.path == "/livez"
+        is_aside = self.command == "OPTIONS" or self.path.startswith(("/livez", "/readyz"))
         fault = None if is_aside else self.server.take_fault(self)
         with self.server.lock:
             self.server.lines += body.count(b"\n") or 1

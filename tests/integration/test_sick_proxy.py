@@ -91,6 +91,9 @@ class Python(ClusterTest):
             line = {"op": "add", "ns": "bank", "key": self.prefix + "line", "by": 1}
             self.assertEqual(self.q.batch([line], timeout=30)[0].get("document"), {"value": 1})
             self.assertTrue(self.has_left())
+            # The client must not come back just because that proxy answers probes sooner.
+            self.other.delay = 0.2
+            self.assertEqual([self.has_left() for _ in range(10)], 10 * [True])
         finally:
             self.proxy.kill()
             self.proxy.config.write_text(usual)

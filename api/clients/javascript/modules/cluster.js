@@ -120,7 +120,9 @@ export class Cluster {
             if (own < SLOW / 2 || own <= SLOW_FACTOR * await this.#timeProbe(other))
                 return;
         }
-        this.noteAbsence(place, other);
+        // A proxy that is cut off from the nodes is quick, too.
+        if (await this.#isAlive(this.urls[other], '/readyz?quorum=1'))
+            this.noteAbsence(place, other);
     }
 
     async #timeProbe(place) {
@@ -133,8 +135,8 @@ export class Cluster {
         return !IS_BROWSER || this.attempts < BROWSER_CONNECTIONS;
     }
 
-    #isAlive(url) {
-        return this.exchange(url, '/livez', { method: 'GET' }, PROBE_TIMEOUT,
+    #isAlive(url, path = '/livez') {
+        return this.exchange(url, path, { method: 'GET' }, PROBE_TIMEOUT,
             new Call({}, [], PROBE_TIMEOUT), false).then(({ status }) => status === 200, () => false);
     }
 

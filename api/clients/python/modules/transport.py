@@ -165,10 +165,10 @@ class _Proxy:
         self._probe: Optional[_Probe] = None
         self._probe_lock = threading.Lock()
 
-    def is_alive(self) -> bool:
+    def is_alive(self, path: str = "/livez") -> bool:
         call = _Call(2 * CONNECT_SECONDS, None)
         try:
-            return self.exchange(_Request("GET", "/livez"), call.timeout, {"Connection": "close"},
+            return self.exchange(_Request("GET", path), call.timeout, {"Connection": "close"},
                                  call).status == 200
         except (_NotSent, OSError, http.client.HTTPException):
             return False
