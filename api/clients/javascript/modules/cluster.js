@@ -10,7 +10,7 @@ const TIMEOUT = 10000; // for one call, with all attempts
 // After this time without an answer, a proxy is asked for a sign of life. If it gives none in the
 // same time again, the others are asked too, and it is left if one of them answers first.
 const QUIET = 350;
-const COMPARISON = 2000; // the least time between two such comparisons
+const COMPARISON = 2000; // the least time between two comparisons of proxies
 // A proxy is left if it takes this many times as long as the other, in this many probes in a row.
 const SLOW_FACTOR = 4, SLOW_PROBES = 3;
 const BROWSER_CONNECTIONS = 6; // with HTTP/1.1, further requests to a host wait for one of these
