@@ -14,7 +14,10 @@ struct quo_shared_reports {
     struct quo_ledger ledger;
     uint64_t own_revision; /* The table has had this proxy's last report since this revision. */
     uint64_t exchange_us;  /* From then on, the first loop that looks sends the next messages. */
-    bool awaits_news;      /* A node has come or gone, and no relay has answered since. */
+    /* Since a node last came or went, so many relays have answered, and this one last. The table
+     * may lack reports until two have, because one of them may only just have become a relay. */
+    uint32_t answers, answers_wanted;
+    uint64_t answered_last;
     struct quo_report_relay {
         uint64_t has;   /* The node has our table up to this revision. */
         uint64_t known; /* We have the node's table up to this revision. */

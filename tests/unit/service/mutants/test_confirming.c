@@ -65,8 +65,7 @@ static void append_posts(int count, bool is_only_at_home)
     w.replicas[1].is_down = w.replicas[2].is_down = false;
 }
 
-/* Returns as soon as the page is there, so nothing has happened in the background yet. */
-static void read_page(uint32_t distance_us)
+static void begin_page(uint32_t distance_us)
 {
     struct quo_page_request request = {.ns = w.map.namespaces,
                                        .name = quo_slice_of("t"),
@@ -77,7 +76,13 @@ static void read_page(uint32_t distance_us)
     quo_session_apply_to_job(&token, request.ns, &request.consistency);
     page.calls = 0;
     assert_int_equal(quo_service_page(service, &request, cw_on_page, &page, &page.job), QUO_OK);
-    for (world_end_turn(&w); page.calls == 0;) {
+    world_end_turn(&w);
+}
+
+/* Returns as soon as the page is there, so nothing has happened in the background yet. */
+static void await_page(void)
+{
+    while (page.calls == 0) {
         if (w.count > 0)
             world_deliver(&w, 0);
         else
@@ -85,6 +90,12 @@ static void read_page(uint32_t distance_us)
     }
     assert_int_equal(page.verdict, QUO_VERDICT_FOUND);
     quo_session_record_page(&token, page.verdict, &page.receipt);
+}
+
+static void read_page(uint32_t distance_us)
+{
+    begin_page(distance_us);
+    await_page();
 }
 
 static void read_local_page(void)
@@ -140,6 +151,43 @@ TEST(a_page_does_without_a_home_that_is_silent)
     assert_int_equal(page.receipt.replies, 2);
 }
 
+TEST(a_page_waits_for_its_home_if_no_other_replica_can_answer_in_time)
+{
+    read_local_page();
+    begin_page(w.map.namespaces[0].timeout_ms * 1000);
+    world_wait(&w, w.map.namespaces[0].timeout_ms / 2);
+    await_page();
+    assert_int_equal(page.receipt.replies, 1);
+}
+
+/* The session is away, and a post arrives between the replies of its home and of the far replica.
+ */
+static void read_page_beside_a_post(bool does_home_stall)
+{
+    quo_token_cover(&token, 1, true, 0);
+    begin_page(30000);
+    const struct world_frame far = world_take(&w, w.count - 1);
+    assert_int_equal(far.type, QUO_MESSAGE_SCAN);
+    append_posts(1, false);
+    w.replicas[HOME].is_down = does_home_stall;
+    world_arrive(&w, &far);
+    await_page();
+    assert_int_equal(page.count, 1);
+    assert_int_equal(page.receipt.replies, 2);
+}
+
+TEST(a_post_that_is_under_way_does_not_keep_a_session_from_home)
+{
+    read_page_beside_a_post(false);
+    assert_int_equal(page.receipt.placement, service->liveness.placement);
+}
+
+TEST(a_page_does_not_need_the_second_reply_of_its_home)
+{
+    read_page_beside_a_post(true);
+    assert_int_equal(page.receipt.placement, 0);
+}
+
 TEST(in_a_full_window_only_a_few_reads_run_but_all_get_their_turn)
 {
     const struct quo_fair_item flood = {.cost = 16u << 20};
@@ -173,8 +221,10 @@ TEST(a_request_waits_only_for_a_report_that_is_due)
     lose_node(HOME);
     assert_true(quo_service_relieve_token(service, &token));
     assert_false(is_firm_after(1600));
-    assert_true(quo_service_relieve_token(service, &token));
     acknowledge_reports(1);
+    acknowledge_reports(1);
+    assert_true(quo_service_relieve_token(service, &token));
+    acknowledge_reports(2);
     assert_false(quo_service_relieve_token(service, &token));
     assert_true(WORLD_COUNTED(&w, 0, unconfirmed_us) > 1500000);
     assert_true(WORLD_COUNTED(&w, 0, confirm_failures) > 0);
