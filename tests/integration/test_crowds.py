@@ -29,7 +29,7 @@ class Crowd(unittest.TestCase):
 
     def setUp(self):
         """With one node, all answers meet at one link."""
-        self.cluster = self.enterContext(Cluster(nodes=1, namespaces=NAMESPACES,
+        self.cluster = self.enterContext(Cluster(nodes=1, proxies=2, namespaces=NAMESPACES,
                                                  proxy_settings=f"loops = 1; {self.settings}"))
         self.proxy, self.node = self.cluster.proxies[0], self.cluster.nodes[0]
         self.client = self.cluster.client(namespace="feed")
@@ -72,6 +72,8 @@ class Readers(Crowd):
         time.sleep(1.1)  # The proxy forgets the bank, and admits the whole crowd.
         queued = self.node.metric("quorate_node_queued_total")
         with beat.standing():
+            # The node must see a second namespace, but the crowd's proxy must not.
+            self.assertEqual(self.cluster.proxies[1].get("/v1/kv/bank/none")[0], 404)
             with self.cluster.paused():
                 before = self.proxy.metric("quo_http_requests_waiting")
                 links = [self.send("GET", target) for target in targets]
@@ -99,7 +101,6 @@ class Readers(Crowd):
         path += json.loads(self.client.request("GET", path + "now").body)["position"]
         for number in range(100):
             self.client.put(f"{number:01000}", b"v", EVERYWHERE)
-        self.client.get("none", "timeout=50s", "bank")
         items = json.loads(self.client.request("GET", path).body)["changes"]
         self.assertEqual(len(items), 100)
         for status, body in self.ask_together([path] * 60):

@@ -8,7 +8,7 @@
 /* A namespace that has the node to itself may leave so many times `unsent_bytes` at a link. That
  * is a proxy's whole window, so a steady reader pays for no second reads. */
 #define ALONE_FACTOR 8u
-#define SHARED_US 10000000u
+#define SHARED_US 1000000u /* A namespace counts as active for this long after a request. */
 /* Reads expire only while their answers add up to so many times `unsent_bytes`. Fewer are no crowd,
  * but a slow line whose readers may be patient. */
 #define CROWD_FACTOR 64u
@@ -50,11 +50,15 @@ static bool takes_turns(const struct quo_server *server, uint64_t peer)
            !QUO_MUTANT(LINK_TAKES_ALL);
 }
 
+bool quo_link_turns_are_shared(const struct quo_server *server)
+{
+    return quo_mono_us(server->env) < server->link_turns.shared_until_us;
+}
+
 static uint32_t unsent_max(const struct quo_server *server)
 {
-    const bool is_shared = quo_mono_us(server->env) < server->link_turns.shared_until_us;
-
-    return server->overload.limits->unsent_bytes * (is_shared ? 1 : ALONE_FACTOR);
+    return server->overload.limits->unsent_bytes *
+           (quo_link_turns_are_shared(server) ? 1 : ALONE_FACTOR);
 }
 
 static bool has_room(const struct quo_server *server, uint64_t peer, uint64_t reserved)

@@ -18,6 +18,8 @@ struct quo_link_turns {
 };
 
 void quo_link_turns_note_namespace(struct quo_server *server, const struct quo_namespace *ns);
+/* Returns whether several namespaces have used the node lately. */
+bool quo_link_turns_are_shared(const struct quo_server *server);
 
 typedef void quo_reread_fn(struct quo_server *server, const struct quo_data_request *request);
 

@@ -115,7 +115,7 @@ TEST(a_read_that_has_waited_is_judged_by_the_epoch_of_its_turn)
 
 TEST(the_reads_of_a_crowd_expire_but_not_a_few_on_a_slow_line)
 {
-    const uint64_t early = ask_for_photos(10);
+    const uint64_t early = ask_for_photos(40);
 
     h.mono_us += QUO_NODE_WAIT_MS * UINT64_C(1000);
     read_link();
