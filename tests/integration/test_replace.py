@@ -56,7 +56,8 @@ class Random(GuardedTest):
 
     def replace(self, act: Callable[[Any], object] = lambda _: None) -> int:
         """Calls `act` at a random step, unless the command ends earlier. Judges the result."""
-        left, actions = self.chance.randrange(20, 300) * (len(self.prefixes) or 1), [act]
+        left: int = self.chance.randrange(20, 300) * (len(self.prefixes) or 1)
+        actions = [act]
 
         def step(_: bytes) -> None:
             nonlocal left
