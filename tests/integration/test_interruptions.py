@@ -3,6 +3,7 @@
 """Backups, uploads and restores are interrupted at random moments, beside a destination that cuts,
 stalls and refuses. No good backup is lost, and no write of a client is undone."""
 import contextlib
+import gzip
 import json
 import os
 import pathlib
@@ -217,6 +218,13 @@ class TwoRestores(ClusterTest):
             self.q.delete(name, f"{self.prefix}1")
             self.assert_gives_way(first, name)
 
+    def test_a_merge_that_was_frozen_for_long_gives_way_to_a_single_write(self) -> None:
+        self.lose_keys("cache", 20)
+        first = self.freeze("--merge")
+        self.q.put("cache", f"{self.prefix}0", "new")
+        time.sleep(4.5)
+        self.assert_gives_way(first, "cache")
+
     def test_a_frozen_one_resets_no_counter(self) -> None:
         self.q.add("social", self.prefix, 5)
         self.back_up("social")
@@ -252,6 +260,21 @@ class TwoRestores(ClusterTest):
         self.may_go_on.set()
         self.assertIn("writes nothing more", first.communicate()[0])
         run_command(self.proxy, "del", "--prefix", f"cache/{self.prefix}", status=0)
+
+    def test_clients_of_a_slow_cluster_are_not_taken_for_another_restore(self) -> None:
+        for name, option, value in ("bank", "--only-missing", "new"), ("cache", "--merge", "old"):
+            with self.subTest(option):
+                self.lose_keys(name, 20)
+                with gzip.open(f"{self.words[1]}/{name}.ndjson.gz") as lines:
+                    *_, changed, sampled = (json.loads(line)["key"] for line in lines
+                                            if self.prefix.encode() in line)
+                run = self.begin_held_up(option, at=b"GET /v1/changes")
+                time.sleep(5.5)
+                self.q.put(name, changed, "new")
+                self.q.put(name, sampled, "old")
+                self.may_go_on.set()
+                self.assertRegex(run.communicate()[0], "(?m)^restored")
+                self.assertEqual((run.returncode, self.q.get(name, changed).text), (0, value))
 
     def test_each_end_has_its_status_and_a_repetition_brings_back_what_is_missing(self) -> None:
         self.lose_keys("cache")

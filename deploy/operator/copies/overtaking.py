@@ -3,6 +3,9 @@
 A restore can outlive its terminal. Somebody repeats it, lets the clients in, and then the first one
 goes on. So after each pause, a restore asks the change feed what was written meanwhile. One that is
 merely slow finds keys that another has restored ahead of it. Neither check writes anything.
+
+With --merge and --only-missing, clients may be writing all along. They touch only some records of a
+request, whereas another restore writes them all.
 """
 import contextlib
 import json
@@ -23,6 +26,9 @@ from tables.lines import Item, body_of, key_of
 
 # It is a pause if the process has not run for the first time, or has sent nothing for the second.
 FROZEN_SECONDS, STALLED_SECONDS = 0.5, 5.0
+# A slow cluster can stall a restore for this long, although nobody has forgotten it.
+FORGOTTEN_SECONDS = 60.0
+SAMPLES = 5  # Beside clients, this many keys are read before another restore is assumed.
 # The cluster is asked at most this often, and for at most this share of the time.
 LOOK_SECONDS, LOOK_SHARE = 1.0, 0.05
 SOMEBODY_ELSE = "somebody else has written {} of {} meanwhile"
@@ -75,7 +81,7 @@ class Lookout:
         self._written = Index(database)  # Anybody may have written these, this restore too.
         self._lock, self._why_overtaken = threading.Lock(), ""
         self._first_check = self._last_check = self._next_look = 0.0
-        self._expects_clients = expects_clients
+        self._expects_clients = expects_clients  # A long pause ends this.
         self._position = self._find_position()
 
     def _find_position(self) -> str:
@@ -110,7 +116,7 @@ class Lookout:
                 self._written.add([] if self._expects_clients else self.find_new_values())
                 self._first_check = self._last_check = clock()
             if (began := clock()) >= self._next_look:
-                self._refuse_rival(client, items[-1], began)
+                self._refuse_rival(client, items, began)
                 position = self._find_position()
                 # A node that is missing from a position would later name all that it ever stored.
                 if not self._has_paused(clock()) and \
@@ -118,7 +124,7 @@ class Lookout:
                     self._position = position
                 self._next_look = began + max(LOOK_SECONDS, (clock() - began) / LOOK_SHARE)
             while self._has_paused(clock()):
-                self._catch_up()
+                self._catch_up(clock())
                 self._last_check = clock()
             if any(self._written):
                 self._refuse_written([item.origin or item for item in items])
@@ -128,37 +134,47 @@ class Lookout:
         return self._heartbeat.count_frozen_seconds() > self._frozen or \
             seconds - self._last_check > STALLED_SECONDS
 
-    def _catch_up(self) -> None:
+    def _catch_up(self, seconds: float) -> None:
         frozen, position = self._heartbeat.count_frozen_seconds(), ""
         for page in self._read_changes():
             self._written.add(map(subject_of, page["changes"]))
             position = page["position"] if page["complete"] else ""
-        if not position and frozen - self._frozen > STALLED_SECONDS:
+        was_long_frozen = frozen - self._frozen > STALLED_SECONDS
+        if was_long_frozen or seconds - self._last_check > FORGOTTEN_SECONDS:
+            self._expects_clients = False
+        if was_long_frozen and not position:
             raise self._give_up(f"the change feed cannot tell what was written to {self._name} "
                                 "while this process stood still")
         self._frozen, self._position, self._next_look = frozen, position, 0.0
 
-    def _refuse_rival(self, client: Client, item: Item, seconds: float) -> None:
+    def _refuse_rival(self, client: Client, items: List[Item], seconds: float) -> None:
+        *others, last = items[-SAMPLES if self._expects_clients else -1:]
+        if self._is_newly_restored(client, last, seconds) and len(others) <= 2 * sum(
+                self._is_newly_restored(client, one, seconds) for one in others):
+            raise self._give_up(f"another restore is ahead of this one in {self._name}")
+
+    def _is_newly_restored(self, client: Client, item: Item, seconds: float) -> bool:
         # The clock may be a second behind, and an interrupted run may have written just before.
         since = self._first_check + 1
         if item["op"] != "put" or item.was_sent or seconds < since:
-            return
+            return False
         line, found = _parse(item), None
         with contextlib.suppress(Failure):
             found = find(client, f"/v1/kv/{self._name}/{urllib.parse.quote(key_of(line), safe='')}"
                                  "?level=quorum&timeout=2s")
-        if found and found[1] == body_of(line) and time_of_etag(found[0].get("ETag", "")) > since:
-            raise self._give_up(f"another restore is ahead of this one in {self._name}")
+        return found is not None and found[1] == body_of(line) and \
+            time_of_etag(found[0].get("ETag", "")) > since
 
     def _refuse_written(self, items: List[Item]) -> None:
         """The feed may name a line that was sent before because of that very attempt."""
-        repeated = []
-        for item in items:
-            if written := [one for one in subjects_of(_parse(item)) if one in self._written]:
-                if not item.was_sent:
-                    raise self._give_up(SOMEBODY_ELSE.format(written[0], self._name))
-                repeated.append(item)
-        self.require_restored(repeated, self._written.__contains__)
+        written = [(item, subjects[0]) for item in items if (subjects := [
+            one for one in subjects_of(_parse(item)) if one in self._written])]
+        if self._expects_clients and 2 * len(written) < len(items):
+            return
+        for item, subject in written:
+            if not item.was_sent:
+                raise self._give_up(SOMEBODY_ELSE.format(subject, self._name))
+        self.require_restored([item for item, _ in written], self._written.__contains__)
 
     def require_restored(self, items: List[Item],
                          is_chosen: Callable[[Subject], bool] = lambda _: True) -> None:
