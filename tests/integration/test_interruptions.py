@@ -261,6 +261,15 @@ class TwoRestores(ClusterTest):
         self.assertIn("writes nothing more", first.communicate()[0])
         run_command(self.proxy, "del", "--prefix", f"cache/{self.prefix}", status=0)
 
+    def test_a_slow_one_resets_no_counter(self) -> None:
+        self.q.add("social", self.prefix, 5)
+        self.back_up("social")
+        self.q.delete_counter("social", self.prefix)
+        first = self.begin_held_up(at=b"POST /v1/batch")
+        run_command(self.proxy, *self.words, status=0)
+        self.q.add("social", self.prefix, 1)
+        self.assert_gives_way(first, "social")
+
     def test_clients_of_a_slow_cluster_are_not_taken_for_another_restore(self) -> None:
         for name, option, value in ("bank", "--only-missing", "new"), ("cache", "--merge", "old"):
             with self.subTest(option):
