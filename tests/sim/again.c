@@ -42,6 +42,8 @@ static void note_batch(struct sim *sim, struct quo_slice body)
     struct quo_msg_forward_batch batch;
     struct quo_msg_forward line;
     QUO_REQUIRE(quo_msg_forward_batch_decode(body, &batch) == QUO_OK);
+    if (batch.lines.len == 0) /* This is a ping. */
+        return;
     const struct quo_slice first = quo_slice(batch.lines.data + 4, quo_get_u32(batch.lines.data));
     if (quo_msg_forward_decode(first, &line) == QUO_OK && line.type != QUO_REQUEST_GET)
         sim->transfers[(line.digest >> 8) - 1].forwarded_at = sim->stamp;
