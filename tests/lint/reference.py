@@ -98,7 +98,7 @@ def _command(tree, words, common, explained):
     new = [option for option in _options(text) if option not in explained]
     explained.update(new)
     listed = {name.split()[0].rstrip(",") for name, _ in common + new}
-    usage = re.sub(r" \[(-[\w-]+)[^]]*\]", lambda found: "" if found[1] in listed else found[0],
+    usage = re.sub(r" \[(-[\w-]+)[^]]*\]+", lambda found: "" if found[1] in listed else found[0],
                    " ".join(usage.split()[1:]))
     # Without a description, the heading of the options follows the usage.
     description = "" if description.split("\n")[0].endswith(":") else ": " + _plain(description)
