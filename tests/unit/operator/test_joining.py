@@ -12,7 +12,7 @@ from unittest import mock
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
 from cluster.client import Failure
 from copies.shelf import name_of
-from joining import admission, backups, hourly, own_settings, peers, places, steps
+from joining import actions, admission, backups, hourly, own_settings, peers, places, steps
 from joining.cluster_file import ClusterFile, Keys
 from joining.machine import Machine
 from joining.peers import Peer
@@ -120,6 +120,16 @@ class Rotating(unittest.TestCase):
             self.assertFalse(file.may_found)
         self.assertNotIn(FILE.keys[0], file.keys)
         self.assertNotEqual(file.session_key, FILE.session_key)
+
+    def test_slow_members_hold_up_no_step_but_other_troubles_do(self) -> None:
+        members = [{"state": "up"}, {"state": "slow"}]
+        status: dict[str, object] = {"summary": "unwell", "nodes": members, "all_proxies": members}
+        slow, client = dict(status, stop_waits_for=["node", "proxy"]), mock.Mock()
+        found = peers.Search({"nodes": []}, client, [])
+        for answer, troubles, why in (slow, 2, ""), (slow, 3, "unwell"), (status, 1, "unwell"):
+            client.get.return_value = dict(answer, troubles=["?"] * troubles)
+            with mock.patch.object(peers, "look_at_nodes", return_value=[]):
+                self.assertEqual(actions._why_not_rotate(FILE, found), why)
 
 
 class OwnFiles(unittest.TestCase):
