@@ -132,14 +132,35 @@ class Readers(Crowd):
 class Memory(Crowd):
     settings = "answers_max = 4; bodies_max = 32; write_timeout = 600; request_timeout = 600;"
 
-    def stall(self, frames):
+    def setUp(self):
+        super().setUp()
+        self.client.put("half", PHOTO[:MIB // 2], EVERYWHERE)
+
+    def stall(self, frames, size=MIB):
         """Sends a request over HTTP/2, and never opens the window for its answer."""
         before = self.proxy.metric("quo_http_held_answer_bytes")
         link = self.enterContext(http2.connect(self.proxy.http_port))
         link.sendall(frames)
-        wait_until(lambda: self.proxy.metric("quo_http_held_answer_bytes") >= before + MIB, 30,
+        wait_until(lambda: self.proxy.metric("quo_http_held_answer_bytes") >= before + size, 30,
                    "the answer is held")
         return link
+
+    def stall_follower(self):
+        """Takes the room that plain reads leave to followers."""
+        return self.stall(http2.headers(1, "GET", "/v1/kv/feed/half?wait=10s"), MIB // 2)
+
+    def test_followers_are_told_while_downloads_are_refused(self):
+        followers = self.follow("/v1/kv/feed/photo?timeout=50s", 3)
+        self.wait_for("quo_http_held_answer_bytes", 0)
+        for _ in range(4):
+            self.stall(http2.headers(1, "GET", "/v1/kv/feed/photo"))
+        self.assertEqual(self.client.get("photo").status, 503)
+        self.client.put("photo", b"n" * MIB, EVERYWHERE)
+        while followers:
+            ready = select.select(followers, [], [], 30)[0]
+            self.assertTrue(ready, "no further follower was told")
+            self.assertEqual(read_answer(ready[0]), (200, b"n" * MIB))
+            followers.remove(ready[0])
 
     def test_unread_answers_stop_only_the_large_reads_of_their_namespace(self):
         follower, = self.follow("/v1/kv/feed/photo?timeout=50s", 1)
@@ -148,6 +169,7 @@ class Memory(Crowd):
                  http2.frame(http2.DATA, http2.END_STREAM, 1, get_line("feed", "photo").encode()))
         stalled = [self.stall(frames)
                    for frames in [http2.headers(1, "GET", "/v1/kv/feed/photo")] * 3 + [batch]]
+        stalled.append(self.stall_follower())
         for answer in (self.client.get("photo"),
                        self.client.request("POST", "/v1/kv/feed:get", '{"names":["photo"]}', JSON)):
             self.assertEqual(answer.status, 503)
@@ -170,6 +192,7 @@ class Memory(Crowd):
         for key in "abc":
             self.client.put(key, PHOTO[:60000], EVERYWHERE)
         stalled = [self.stall(http2.headers(1, "GET", "/v1/kv/feed/photo")) for _ in range(4)]
+        self.stall_follower()
         follower = self.send("GET", f"{path}&wait=10s")
         self.assertEqual(select.select([follower], [], [], 0.3)[0], [])
         stalled[0].close()

@@ -71,7 +71,8 @@ void quo_memory_hold_answer(struct quo_http_exchange *exchange, uint16_t flow, u
 }
 
 /* A namespace's own answers count twice, so it always leaves room for others. Connections that
- * have left an answer unread are the first to get no more, and smaller answers are the last. */
+ * have left an answer unread are the first to get no more, and smaller answers are the last. A wait
+ * gets a little more than a plain read, or new downloads would take all room that becomes free. */
 static bool has_room_for_answer(void *context, size_t bytes)
 {
     const struct quo_http_exchange *exchange = context;
@@ -79,10 +80,10 @@ static bool has_room_for_answer(void *context, size_t bytes)
 
     if (bytes <= QUO_HTTP_BODY_SMALL || exchange->operation.method == QUO_METHOD_HEAD)
         return true;
-    const uint32_t quarters =
-        3u + (exchange->connection->answers_held == 0) + (bytes <= QUO_COST_SMALL_MAX);
+    const uint32_t eighths = 6u + 2u * (exchange->connection->answers_held == 0) +
+                             2u * (bytes <= QUO_COST_SMALL_MAX) + exchange->takes_its_time;
     return (answers->held + answers->held_by[exchange->admission.item.flow]) / 2 <
-           answers->max * quarters / 4;
+           answers->max * eighths / 8;
 }
 
 /* A write has taken effect, a wait has asked for room before, and what is no data request has no
