@@ -129,6 +129,17 @@ class Readers(Crowd):
             self.assertGreater(len(body), 9 * 60000)
 
 
+class DefaultMemory(Crowd):
+    settings = "write_timeout = 600;"
+
+    def test_every_stream_of_one_connection_may_hold_the_largest_value(self):
+        link = self.enterContext(http2.connect(self.proxy.http_port))
+        for number in range(256):
+            link.sendall(http2.headers(2 * number + 1, "GET", "/v1/kv/feed/photo"))
+        wait_until(lambda: self.proxy.metric("quo_http_held_answer_bytes") >= 256 * MIB, 60,
+                   "no answer is refused")
+
+
 class Memory(Crowd):
     settings = "answers_max = 4; bodies_max = 32; write_timeout = 600; request_timeout = 600;"
 
