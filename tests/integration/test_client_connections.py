@@ -246,13 +246,14 @@ class Connections(ClusterTest):
 
     def test_a_program_without_descriptors_is_told_so(self) -> None:
         self.assertEqual(self.in_node("""
-            const { openSync } = await import('node:fs'), { stdout } = process;
+            const { execFileSync } = await import('node:child_process'), { stdout } = process;
             await fetch(`${url}/livez`).then((answer) => answer.text());
             const q = new Quorate(url.replace(/\\d+$/, 'PORT'), { timeout: 2000 });
-            try { for (;;) openSync('/dev/null'); } catch { /* none is left */ }
+            // Under this limit, even a connection that closes meanwhile frees no descriptor.
+            execFileSync('prlimit', [`--pid=${process.pid}`, '--nofile=3']);
             const error = await q.add('bank', 'n').catch((thrown) => thrown);
             stdout.write(JSON.stringify([error.slug, error.outcome]));
-            """.replace("PORT", str(self.relay.server_port)), self.url, "ulimit -n 99"),
+            """.replace("PORT", str(self.relay.server_port)), self.url),
                          ["too-many-files", "not-applied"])
         program = ("import os, quorate, resource, sys\n"
                    "q = quorate.Quorate(sys.argv[1], timeout=0.5)\n"
