@@ -100,12 +100,12 @@ class Connections(ClusterTest):
         self.q = self.enterContext(quorate.Quorate(self.url, timeout=LONG))
         self.q.put("bank", "k", "x", ttl=3600)
 
-    def in_node(self, program: str, url: str, limit: str = "") -> Any:
+    def in_node(self, program: str, url: str) -> Any:
         """Returns what the program prints, as JSON."""
         start = "import { Line, Quorate } from './quorate.js'; const url = process.argv[1];"
         return json.loads(subprocess.check_output(
-            ["sh", "-c", f'{limit or ":"}; exec "$@"', "sh", "node", "--input-type=module", "-e",
-             start + program, url], cwd=ROOT / "api/clients/javascript"))
+            ["node", "--input-type=module", "-e", start + program, url],
+            cwd=ROOT / "api/clients/javascript"))
 
     def test_node_uses_what_the_program_has_set_up_for_fetch(self) -> None:
         self.assertEqual(self.in_node("""
