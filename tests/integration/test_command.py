@@ -300,7 +300,7 @@ class Command(unittest.TestCase):
                     with server.accept()[0] as link:
                         link.recv(65536)
                         link.sendall(answer)
-                thread = threading.Thread(target=serve)
+                thread = threading.Thread(target=serve, daemon=True)
                 thread.start()
                 run = self.run_it("status", "--url",
                                   f"{scheme}://127.0.0.1:{server.getsockname()[1]}")

@@ -188,7 +188,8 @@ class Lookout:
         with self._connections.again() as connections:
             reader = ChangeReader(connections, self._namespace, {"time": moment(now())})
             for line in map(json.loads, reader.changes(sorted(wanted))):
-                if effect(line) != wanted[subject := subjects_of(line)[0]]:
+                subject = subjects_of(line)[0]
+                if effect(line) != wanted[subject]:
                     raise self._give_up(SOMEBODY_ELSE.format(subject, self._name))
 
     def _give_up(self, why: str) -> Overtaken:
