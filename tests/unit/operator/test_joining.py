@@ -123,10 +123,11 @@ class Rotating(unittest.TestCase):
 
     def test_slow_members_hold_up_no_step_but_other_troubles_do(self) -> None:
         members = [{"state": "up"}, {"state": "slow"}]
-        status: dict[str, object] = {"summary": "unwell", "nodes": members, "all_proxies": members}
+        nodes = [*members, {"state": "up", "remarks": ["slow disk"]}]
+        status: dict[str, object] = {"summary": "unwell", "nodes": nodes, "all_proxies": members}
         slow, client = dict(status, stop_waits_for=["node", "proxy"]), mock.Mock()
         found = peers.Search({"nodes": []}, client, [])
-        for answer, troubles, why in (slow, 2, ""), (slow, 3, "unwell"), (status, 1, "unwell"):
+        for answer, troubles, why in (slow, 3, ""), (slow, 4, "unwell"), (status, 1, "unwell"):
             client.get.return_value = dict(answer, troubles=["?"] * troubles)
             with mock.patch.object(peers, "look_at_nodes", return_value=[]):
                 self.assertEqual(actions._why_not_rotate(FILE, found), why)
