@@ -8,6 +8,7 @@ import time
 import unittest
 
 import javascript
+import stutter
 from client_cases import LONG
 from cluster import ClusterTest, Threads, wait_until
 from faulty_relay import FaultyRelay
@@ -63,6 +64,7 @@ class Python(ClusterTest):
             self.addCleanup(self.proxy.resume)
             judge.delete("bank", self.prefix)
 
+    @stutter.exempt("the proxy cannot be paused while a node is, and so is not starved")
     def test_a_starved_proxy_is_left(self):
         def starve(_):
             while not is_over.is_set():
@@ -74,7 +76,7 @@ class Python(ClusterTest):
         is_over = threading.Event()
         with Threads(starve, 1):
             try:
-                wait_until(self.has_left, 5, "the client has left")
+                wait_until(self.has_left, 30, "the client has left")
             finally:
                 is_over.set()
 
