@@ -6,7 +6,7 @@ import time
 import unittest
 
 from cluster import FAKETIME, PATIENCE, Cluster, wait_until
-from command import begin_command
+from operations.command import begin_command
 
 AHEAD_SECONDS = 12  # The other replicas refuse such versions, and get no hints for them.
 # A mover that has never heard a node counts it as silent after four seconds.

@@ -13,12 +13,13 @@ import time
 import unittest
 
 import http2
-from access import BODIES, IDENTITIES, TOKENS, AccessFile, AccessTest, bearer, identity, reload
-from certificates import Certificates, TlsTest
 from client import CONTRACT, curl
 from cluster import BIN, PATIENCE, ROOT, wait_until
 from exposition import parse_metrics
-from raw_http import read_answer
+from security.access import (BODIES, IDENTITIES, TOKENS, AccessFile, AccessTest, bearer, identity,
+                             reload)
+from security.certificates import Certificates, TlsTest
+from traffic.raw_http import read_answer
 
 MIB = 1024 * 1024
 # What a path is filled in with; data is under shop/.

@@ -12,7 +12,7 @@ import unittest
 
 from client import Client
 from cluster import BIN, ROOT, Ports
-from packages import make_archive
+from hosts.packages import make_archive
 from releases import call
 
 OF_THE_SYSTEM = {"libc", "libm", "libdl", "libpthread", "librt", "libz", "libssl", "libcrypto"}

@@ -13,8 +13,8 @@ import sys
 import tempfile
 import unittest
 
-import other_systems
 from cluster import BIN, ROOT
+from hosts import other_systems
 from releases import PROGRAMS, call, compile_in
 
 TRIPLET = "aarch64-linux-gnu"

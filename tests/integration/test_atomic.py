@@ -9,9 +9,9 @@ import time
 import unittest
 import uuid
 
-from batches import AtomicTest, add, get
 from client import new_key
 from cluster import Cluster, Threads, in_threads, wait_until, with_grace
+from traffic.batches import AtomicTest, add, get
 
 ACCOUNTS, START = 4, 100
 

@@ -6,7 +6,7 @@ import unittest
 
 from client import ROOT
 from cluster import wait_until
-from machines import Machines, call, why_impossible
+from hosts.machines import Machines, call, why_impossible
 from own_network import in_own_network
 
 STATE = "/var/lib/quorate-backup"

@@ -11,11 +11,11 @@ import time
 import unittest
 
 import http2
-from batches import LINES, BatchTest
 from chance import drawn
 from client import curl, new_key
 from cluster import wait_until
 from exposition import parse_metrics
+from traffic.batches import LINES, BatchTest
 
 LINES_MAX, LINE_MAX, BODY_MAX = 10000, 2 << 20, 8 << 20
 

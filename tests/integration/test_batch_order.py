@@ -6,8 +6,8 @@ import json
 import re
 import unittest
 
-from batches import BatchTest
 from cluster import in_threads
+from traffic.batches import BatchTest
 
 WINDOW = 32
 

@@ -4,9 +4,9 @@
 import json
 import unittest
 
-from access import TOKENS, AccessTest, bearer, identity
 from client import CONTRACT, curl, new_key
 from cluster import ClusterTest
+from security.access import TOKENS, AccessTest, bearer, identity
 
 APP, STRANGER = "https://app.example.com", "https://evil.example"
 # What a page may send and read without being allowed to (Fetch standard, "CORS-safelisted").

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import unittest
 
-from access import IDENTITIES, TOKENS, AccessTest
+from security.access import IDENTITIES, TOKENS, AccessTest
 
 
 def basic(text):

@@ -7,9 +7,9 @@ import sys
 import unittest
 
 import releases
-from backups import NAMESPACES, ChainTest, url_of
 from client import ROOT
-from copies import write_manifest
+from operations.backups import NAMESPACES, ChainTest, url_of
+from operations.copies import write_manifest
 from preloaded import COMMAND
 
 

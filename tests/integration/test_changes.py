@@ -7,9 +7,9 @@ import random
 import shutil
 import unittest
 
-from batches import LINES
 from cluster import Cluster, ClusterTest, Threads, wait_until
-from damage import flip_a_byte
+from stores.damage import flip_a_byte
+from traffic.batches import LINES
 
 JSON = {"Content-Type": "application/json"}
 

@@ -11,12 +11,12 @@ import unittest
 import unittest.mock
 from typing import Any
 
-import event_loop
-from client_cases import LONG
-from client_suite import Suite
+from clients import event_loop
+from clients.client_cases import LONG
+from clients.client_suite import Suite
+from clients.javascript import quorate
 from cluster import ClusterTest, wait_until
-from faulty_relay import FaultyRelay
-from javascript import quorate
+from traffic.faulty_relay import FaultyRelay
 
 
 class Python(Suite, ClusterTest):

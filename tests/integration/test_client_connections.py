@@ -16,11 +16,11 @@ import unittest.mock
 from typing import Any
 
 import chance
-from client_cases import LONG
+from clients.client_cases import LONG
+from clients.javascript import quorate
 from cluster import ROOT, ClusterTest
-from faulty_relay import FaultyRelay
-from javascript import quorate
-from nginx import compressing_nginx
+from traffic.faulty_relay import FaultyRelay
+from traffic.nginx import compressing_nginx
 
 STATUSES = ["HTTP/1.1 200 OK"] * 8 + ["HTTP/1.1 204 ", "HTTP/1.1 304 -", "HTTP/1.1 503 No",
                                       "HTTP/1.0 200 OK", "HTTP/1.1 200", "HTTP/1.1 20 OK", "SSH-2"]

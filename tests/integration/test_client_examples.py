@@ -10,7 +10,7 @@ import sys
 import unittest
 
 from cluster import ROOT, ClusterTest
-from faulty_relay import FaultyRelay
+from traffic.faulty_relay import FaultyRelay
 
 CLIENTS = ROOT / "api" / "clients"
 README = ROOT / "api" / "docs" / "clients.md"

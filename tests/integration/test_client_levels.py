@@ -11,15 +11,14 @@ import unittest
 import unittest.mock
 from typing import Any
 
-import event_loop
-import javascript
-from access import AccessFile, identity, reload
-from certificates import Certificates
-from client_cases import LONG
+from clients import event_loop, javascript
+from clients.client_cases import LONG
+from clients.javascript import quorate
 from cluster import Cluster, Threads, in_threads, wait_until
-from faulty_relay import FaultyRelay
-from javascript import quorate
-from nginx import nginx
+from security.access import AccessFile, identity, reload
+from security.certificates import Certificates
+from traffic.faulty_relay import FaultyRelay
+from traffic.nginx import nginx
 
 TOKEN = "shop-" + 32 * "x"
 WRITES = ["eventual", "eventual;dw=0", "eventual;w=2;dw=1", "quorum", "strong", "all", "session"]

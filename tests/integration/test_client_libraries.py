@@ -14,15 +14,14 @@ import unittest
 import unittest.mock
 import uuid
 
-import browser
-import javascript
 import releases
-from access import AccessFile, identity, reload
-from certificates import Certificates
-from client_cases import LONG, Play
-from client_suite import Suite
+from clients import browser, javascript
+from clients.client_cases import LONG, Play
+from clients.client_suite import Suite
+from clients.javascript import quorate
 from cluster import ROOT, ClusterTest, wait_until
-from javascript import quorate
+from security.access import AccessFile, identity, reload
+from security.certificates import Certificates
 
 TOKEN = "shop-" + 32 * "x"
 needs_node = unittest.skipUnless(javascript.NODE, "node is not installed (package nodejs)")

@@ -6,11 +6,11 @@ import unittest
 import unittest.mock
 from typing import Any
 
-import javascript
-from client_cases import LONG
+from clients import javascript
+from clients.client_cases import LONG
+from clients.javascript import quorate
 from cluster import Cluster
-from faulty_relay import FaultyRelay
-from javascript import quorate
+from traffic.faulty_relay import FaultyRelay
 
 WRITES = 60
 PASSIVE = {"level": "eventual"}

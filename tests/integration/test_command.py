@@ -17,8 +17,8 @@ import unittest
 import urllib.request
 
 from client import ROOT
+from manual.quickstart import Quickstart
 from preloaded import COMMAND, run_preloaded
-from quickstart import Quickstart
 
 PROBLEM = {"type": "/problems/forbidden", "title": "No right", "status": 403,
            "detail": "It may \x1b[31mread.", "do": "Ask an operator.", "outcome": "not-applied"}

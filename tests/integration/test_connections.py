@@ -14,7 +14,7 @@ import unittest
 import http2
 from client import target
 from cluster import BIN, PATIENCE, Cluster, ClusterTest, Threads, wait_until
-from raw_http import LIVE, connect, read_answer, wait_closed
+from traffic.raw_http import LIVE, connect, read_answer, wait_closed
 
 INDEX = b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"
 

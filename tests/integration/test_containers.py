@@ -14,8 +14,8 @@ import unittest
 import yaml
 
 from cluster import BIN, PATIENCE, ROOT, Cluster, Ports, die_with_parent, wait_until
-from guarded import GuardedCluster
-from manifests import FOLDER, objects
+from hosts.manifests import FOLDER, objects
+from security.guarded import GuardedCluster
 
 SCRIPTS = {"quorate-remake-identity": ROOT / "deploy" / "remake-identity"}
 # Stands in for kubectl. The test stops a node when its name appears in the file `deleted`.

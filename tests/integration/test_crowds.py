@@ -10,7 +10,7 @@ import unittest
 import beat
 import http2
 from cluster import Cluster, wait_until
-from raw_http import connect, read_answer
+from traffic.raw_http import connect, read_answer
 
 MIB = 1 << 20
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas", "timeout_ms": 50000},

@@ -7,7 +7,7 @@ import random
 import unittest
 
 from cluster import PATIENCE, Cluster, ClusterTest, wait_until
-from damage import HEALING_SECONDS, damage_largest_table, flip_a_byte
+from stores.damage import HEALING_SECONDS, damage_largest_table, flip_a_byte
 
 KEYS = 400
 

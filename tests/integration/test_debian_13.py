@@ -8,9 +8,9 @@ import subprocess
 import tempfile
 import unittest
 
-import other_systems
 from cluster import BIN, ROOT
-from packages import make_archive, make_packages
+from hosts import other_systems
+from hosts.packages import make_archive, make_packages
 
 SECONDS_MAX = 5
 # What it starts ends with it. Its network has loopback only, unless it is to reach the mirror.

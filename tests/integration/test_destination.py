@@ -12,9 +12,9 @@ import unittest
 from typing import Any
 from unittest import mock
 
-import destinations
 from cluster import Cluster, die_with_parent, nightly, wait_until
-from command import begin_command
+from operations import destinations
+from operations.command import begin_command
 from own_network import LOOPBACK, in_own_network
 
 THERE = "offsite:backups"

@@ -5,8 +5,8 @@ import re
 import unittest
 
 from cluster import wait_until
-from engines import EngineTest
-from pages import block
+from hosts.engines import EngineTest
+from manual.pages import block
 
 CURL = "curl -sS --fail-with-body --retry 30 --retry-delay 2 --retry-all-errors -o answer"
 KEY = "v1/kv/default/colour"

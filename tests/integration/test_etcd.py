@@ -6,7 +6,7 @@ import json
 import unittest
 
 from cluster import Cluster, wait_until
-from etcds import PASSWORD, Etcd, change, encode, needs_etcd
+from operations.etcds import PASSWORD, Etcd, change, encode, needs_etcd
 
 
 @needs_etcd

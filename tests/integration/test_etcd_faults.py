@@ -7,7 +7,7 @@ import shutil
 import unittest
 
 from cluster import Cluster, wait_until
-from etcds import PASSWORD, Etcd, change, encode, error_of, needs_etcd
+from operations.etcds import PASSWORD, Etcd, change, encode, error_of, needs_etcd
 
 QUOTA = 1000000
 GAUGE = "quo_cluster_state_unavailable_seconds"

@@ -9,7 +9,7 @@ import subprocess
 import unittest
 
 from cluster import BIN, ROOT, Cluster, wait_until
-from etcds import PASSWORD, Etcd, change, needs_etcd
+from operations.etcds import PASSWORD, Etcd, change, needs_etcd
 
 # Runs the program where the system trusts the authorities of a folder.
 TRUSTING = """#!/bin/sh

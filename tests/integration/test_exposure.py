@@ -8,10 +8,10 @@ Public addresses are those of a network of its own, which no other machine reach
 import re
 import unittest
 
-from certificates import Certificates
 from cluster import Cluster, wait_until
-from linked import SecurableCluster
 from own_network import in_own_network
+from security.certificates import Certificates
+from security.linked import SecurableCluster
 
 WARNINGS = ("access.open", "access.readable", "cluster.open")
 

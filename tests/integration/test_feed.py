@@ -10,10 +10,10 @@ import unittest
 import urllib.error
 import urllib.request
 
-import browser
+from clients import browser
+from clients.javascript import quorate
 from cluster import ROOT, Cluster, ClusterTest, die_with_parent, wait_until
-from faulty_relay import FaultyRelay
-from javascript import quorate
+from traffic.faulty_relay import FaultyRelay
 
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}),
                                      urllib.request.HTTPCookieProcessor())

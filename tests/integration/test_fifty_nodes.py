@@ -7,10 +7,10 @@ import time
 import unittest
 from typing import Any
 
-import many_nodes
-from backups import BackupTest, url_of
 from cluster import Threads, wait_until
-from copies import connect_client, read_backup, read_cluster
+from operations import many_nodes
+from operations.backups import BackupTest, url_of
+from operations.copies import connect_client, read_backup, read_cluster
 from preloaded import COMMAND
 
 NODES, ACCOUNTS = 48, 20

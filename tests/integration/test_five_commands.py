@@ -8,10 +8,10 @@ import shutil
 import unittest
 from typing import Iterator
 
-import sites
 from cluster import wait_until
-from pages import block, inline, under
-from sites import COMPUTER, WithSsh
+from hosts import sites
+from hosts.sites import COMPUTER, WithSsh
+from manual.pages import block, inline, under
 
 INSTALL = "apt install ./quorate-*.deb"
 # Each write is tried once at each machine, on a new connection.

@@ -12,7 +12,7 @@ import unittest
 import http2
 from client import curl, target
 from cluster import ClusterTest
-from raw_http import LIVE, connect, read_answer
+from traffic.raw_http import LIVE, connect, read_answer
 
 MIB = 1024 * 1024
 CHUNKED = "Transfer-Encoding: chunked\r\n"

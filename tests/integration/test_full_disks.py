@@ -10,8 +10,8 @@ import unittest
 
 from client import new_key
 from cluster import Cluster, wait_until
+from operations.troubles import await_trouble
 from own_network import in_own_network
-from troubles import await_trouble
 
 MIB = 1 << 20
 # All three nodes keep their data on this disk.

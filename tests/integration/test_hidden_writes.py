@@ -5,7 +5,7 @@ import json
 import unittest
 
 from cluster import Cluster, wait_until
-from hidden_writes import KEY, VALUE, hide_a_write, stop
+from stores.hidden_writes import KEY, VALUE, hide_a_write, stop
 
 
 class HiddenWrites(unittest.TestCase):

@@ -6,13 +6,13 @@ import json
 import struct
 import unittest
 
-from certificates import TlsTest
 from chance import drawn
 from client import target
 from cluster import ANSWER_SECONDS, BUSY_DISK, wait_until
-from conversation import (DEFAULT_WINDOW, FIRST_WINDOW, FRAME_SIZE, PRIORITY, TABLE_SIZE,
-                          WINDOW_MAX, Conversation)
 from http2 import DATA, END_HEADERS, END_STREAM, HEADERS
+from security.certificates import TlsTest
+from traffic.conversation import (DEFAULT_WINDOW, FIRST_WINDOW, FRAME_SIZE, PRIORITY, TABLE_SIZE,
+                                  WINDOW_MAX, Conversation)
 
 SIZES = 0, 1, 1000, 16384, DEFAULT_WINDOW, 200_000
 BUFFERS = 4096, 6000, 8192, 32768  # These decide which of the proxy's writes has to wait.

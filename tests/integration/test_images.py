@@ -11,10 +11,10 @@ from typing import Sequence
 
 import yaml
 
-from buildah import Buildah, Container, new_network
 from cluster import ROOT, wait_until
-from manifests import FOLDER, objects
-from pages import blocks_of
+from hosts.buildah import Buildah, Container, new_network
+from hosts.manifests import FOLDER, objects
+from manual.pages import blocks_of
 from releases import call
 
 ADD_TOKEN = "quorate token add shop --write default".split()

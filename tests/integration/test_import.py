@@ -13,9 +13,9 @@ import unittest
 
 from client import ROOT
 from cluster import Cluster
-from command import run_command
+from manual.printed import examples_of
+from operations.command import run_command
 from preloaded import run_preloaded
-from printed import examples_of
 
 # What the command finds wrong with each of several files.
 READ = """

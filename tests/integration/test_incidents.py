@@ -7,7 +7,7 @@ import time
 import unittest
 
 import chance
-from on_call import OnCall
+from operations.on_call import OnCall
 
 
 class Incidents(OnCall):

@@ -17,13 +17,13 @@ from typing import Any, Callable
 from unittest import mock
 
 from chance import drawn
+from clients.javascript import quorate
 from cluster import ClusterTest, Threads, wait_until
-from command import begin_command, run_command
-from copies import connect_client, read_backup, read_cluster
-from faulty_bucket import CUT, REFUSE, STALL, THERE, Bucket
-from guarded import ADMIN, GuardedCluster, GuardedTest
-from javascript import quorate
-from step_relay import StepRelay
+from operations.command import begin_command, run_command
+from operations.copies import connect_client, read_backup, read_cluster
+from operations.faulty_bucket import CUT, REFUSE, STALL, THERE, Bucket
+from security.guarded import ADMIN, GuardedCluster, GuardedTest
+from traffic.step_relay import StepRelay
 
 KINDS, BACKUPS = ("mixed", "lww", "cas"), 8
 # SIGHUP stands for Ctrl-C on ssh, which only closes the command's output.

@@ -12,11 +12,11 @@ from typing import Any
 
 import yaml
 
-import other_systems
 from cluster import ROOT, wait_until
+from hosts import other_systems
+from hosts.sites import COMPUTER, WithSsh
+from manual.pages import block, under
 from own_network import in_own_network
-from pages import block, under
-from sites import COMPUTER, WithSsh
 
 POLL_SECONDS = 2
 METRIC = re.compile(r"\b(?:quo|quorate|process)_\w+")

@@ -10,8 +10,8 @@ import tempfile
 import unittest
 
 from cluster import Cluster, Process, wait_until
-from damage import HEALING_SECONDS, damage_largest_table
-from stored_data import find_archive, unpack
+from stores.damage import HEALING_SECONDS, damage_largest_table
+from stores.stored_data import find_archive, unpack
 
 PHOTOS = {f"photo/{number:02}": random.Random(number).randbytes(200000) for number in range(20)}
 RESERVE = "QUORATE_NODE_DISK_RESERVE_BYTES"

@@ -7,11 +7,11 @@ import shutil
 import subprocess
 import unittest
 
-import destinations
-from buildah import Buildah
 from cluster import ROOT
-from engines import EngineTest
-from pages import block
+from hosts.buildah import Buildah
+from hosts.engines import EngineTest
+from manual.pages import block
+from operations import destinations
 
 PROGRAMS = {
     "kubernetes-server=1.34.3": ["kube-apiserver", "kube-controller-manager", "kube-scheduler",
@@ -42,7 +42,7 @@ class Kubernetes(EngineTest):
         for release, names in PROGRAMS.items():
             for name in names:
                 shutil.copy(destinations.prefix_of(release) / "bin" / name, cls.system / "usr/bin")
-        shutil.copy(ROOT / "tests/integration/boot_kubernetes", cls.system / "usr/bin")
+        shutil.copy(ROOT / "tests/integration/hosts/boot_kubernetes", cls.system / "usr/bin")
         cls.make_pause(buildah)
         return buildah
 

@@ -3,7 +3,7 @@
 """Transfers that are repeated hours later get their first answers, and move no money."""
 import unittest
 
-import power_cuts
+from stores import power_cuts
 
 
 class LateRepeats(power_cuts.LateRepeats):

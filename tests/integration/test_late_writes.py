@@ -4,7 +4,7 @@
 import unittest
 
 from cluster import FAKETIME, wait_until
-from periods import KINDS, PeriodTest, milliseconds, moment
+from traffic.periods import KINDS, PeriodTest, milliseconds, moment
 
 
 class SlowProxy(PeriodTest):

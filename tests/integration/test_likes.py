@@ -4,7 +4,7 @@
 the last like costs the nodes what an early one did."""
 import unittest
 
-import likes
+from traffic import likes
 
 
 class Likes(likes.Likes):

@@ -3,7 +3,7 @@
 """The same with 100,000 likes."""
 import unittest
 
-import likes
+from traffic import likes
 
 
 class ManyLikes(likes.Likes):

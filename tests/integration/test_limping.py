@@ -13,8 +13,8 @@ import unittest
 import stutter
 from client import new_key
 from cluster import BIN, Threads, die_with_parent, wait_until
-from linked import SeatedCluster
-from troubles import await_trouble, look
+from operations.troubles import await_trouble, look
+from security.linked import SeatedCluster
 
 HANGS_AT = 16  # The state of support/disk.c has this number at this offset.
 TRANSFER = "".join(json.dumps({"ns": "bank", "op": "add", "key": key, "by": by}) + "\n"

@@ -14,8 +14,8 @@ import threading
 import unittest
 
 from cluster import BIN, PATIENCE, Threads, wait_until
-from linked import SecurableCluster
-from manifests import health_check, probes
+from hosts.manifests import health_check, probes
+from security.linked import SecurableCluster
 
 FRAME_OF_HTTP = b"GET / HTTP/1.1\r\n\r\n"
 

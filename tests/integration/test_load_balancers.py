@@ -7,7 +7,7 @@ import unittest
 
 from client import Client
 from cluster import ROOT, Cluster, Threads, die_with_parent, wait_until
-from nginx import nginx
+from traffic.nginx import nginx
 
 
 @contextlib.contextmanager

@@ -6,16 +6,16 @@ import pathlib
 import re
 import unittest
 
-import operating
-from pages import DOCS, block, blocks_of
-from sites import Installed
+from hosts.sites import Installed
+from manual import operating
+from manual.pages import DOCS, block, blocks_of
 
 # These pages have tests of their own, or are about building.
 OTHER_PAGES = {"by-hand", "containers-by-hand", "joining", "destination", "recovery",
                "backup", "command", "containers", "etcd", "import", "install", "mirror", "release",
                "monitoring", "verify"}
 # These files type the blocks of all other pages.
-TYPISTS = ("operating.py", "sites.py", "test_manual.py", "test_manual_archive.py")
+TYPISTS = ("manual/operating.py", "hosts/sites.py", "test_manual.py", "test_manual_archive.py")
 # A machine made of namespaces has no disks, no keys for gpg, and no sources.
 NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
 
@@ -23,7 +23,7 @@ NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
 class Blocks(unittest.TestCase):
     def test_no_block_is_left_out(self):
         typed = re.findall(r'block\("([\w-]+)", "([^"]+)"\)', "".join(
-            pathlib.Path(__file__).with_name(name).read_text() for name in TYPISTS))
+            (pathlib.Path(__file__).parent / name).read_text() for name in TYPISTS))
         for page in {path.stem for path in DOCS.glob("*.md")} - OTHER_PAGES:
             known = [*NOT_TYPED, *(words for name, words in typed if name == page)]
             for text in blocks_of(page):

@@ -4,9 +4,9 @@
 commands of packages.md in the place of each `apt install`."""
 import unittest
 
-import operating
-from pages import block
-from sites import FromArchive
+from hosts.sites import FromArchive
+from manual import operating
+from manual.pages import block
 
 
 class Installing(FromArchive):

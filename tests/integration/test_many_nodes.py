@@ -6,10 +6,10 @@ import json
 import re
 import unittest
 
-import many_nodes
-from backups import BackupTest
 from cluster import Cluster, wait_until
-from many_nodes import KEYS, fill, send_lines
+from operations import many_nodes
+from operations.backups import BackupTest
+from operations.many_nodes import KEYS, fill, send_lines
 
 
 class ManyNodes(many_nodes.ManyNodes):

@@ -11,10 +11,10 @@ import unittest
 from typing import Any
 
 import releases
-from backups import NAMESPACES, ChainTest, deliver, url_of
+from clients.javascript import quorate
 from cluster import ROOT, Threads, wait_until
-from copies import read_backup
-from javascript import quorate
+from operations.backups import NAMESPACES, ChainTest, deliver, url_of
+from operations.copies import read_backup
 from preloaded import COMMAND
 
 ACCOUNTS = 40

@@ -6,7 +6,7 @@ import re
 import unittest
 
 from cluster import Cluster, wait_until
-from command import run_command
+from operations.command import run_command
 
 
 class Namespaces(unittest.TestCase):

@@ -9,7 +9,7 @@ import subprocess
 import unittest
 
 from cluster import BIN, PATIENCE, Cluster, wait_until
-from command import run_command
+from operations.command import run_command
 
 REASON = "entries: the map does not say where partitions have moved; take the newest"
 

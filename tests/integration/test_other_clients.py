@@ -14,14 +14,14 @@ from typing import Any, Callable, Iterator
 import httpx
 
 import beat
-import javascript
-from access import TOKENS
-from client_cases import SUITE, Play
-from client_suite import NAMESPACES
+from clients import javascript
+from clients.client_cases import SUITE, Play
+from clients.client_suite import NAMESPACES
+from clients.javascript import quorate
 from cluster import Cluster, wait_until
-from javascript import quorate
-from nginx import compressing_nginx
-from refusals import SIZE, RefusingTest, Upload
+from security.access import TOKENS
+from security.refusals import SIZE, RefusingTest, Upload
+from traffic.nginx import compressing_nginx
 
 
 def slug_of(body: str) -> str:

@@ -13,7 +13,7 @@ import unittest
 import beat
 import http2
 from cluster import Cluster, wait_until
-from periods import moment
+from traffic.periods import moment
 
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas"}, {"id": 2, "name": "feed", "kind": "crdt"}]
 LINES = "Content-Type: application/x-ndjson\r\n"

@@ -7,8 +7,7 @@ import re
 import subprocess
 import unittest
 
-import browser
-import javascript
+from clients import browser, javascript
 from cluster import ROOT, ClusterTest, wait_until
 
 ACCEPT = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}

@@ -4,8 +4,8 @@
 import unittest
 from typing import Any
 
-from backups import NAMESPACES, BackupTest
-from javascript import quorate
+from clients.javascript import quorate
+from operations.backups import NAMESPACES, BackupTest
 
 LONG = b"\x80" * 600000  # too long for a page, and sent without a batch
 SPARE = [{"id": 5, "name": "spare", "kind": "crdt"}, {"id": 6, "name": "copy", "kind": "mixed"}]

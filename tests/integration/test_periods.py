@@ -6,10 +6,10 @@ import json
 import time
 import unittest
 
-from batches import LINES
 from client import new_key
 from cluster import in_threads, wait_until
-from periods import KINDS, PeriodTest, forge, milliseconds, moment
+from traffic.batches import LINES
+from traffic.periods import KINDS, PeriodTest, forge, milliseconds, moment
 
 JSON = {"Content-Type": "application/json"}
 PAST, FUTURE = "2020-01-01T00:00:00Z", "2200-01-01T00:00:00Z"

@@ -11,7 +11,7 @@ import time
 import unittest
 
 from cluster import PATIENCE, Cluster, Threads, wait_until
-from command import begin_command
+from operations.command import begin_command
 
 KEYS = 60
 SLOW_COPY = "repair_bytes_per_second = 1048576;"  # The plan lasts until it is cancelled.

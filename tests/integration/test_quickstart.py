@@ -13,9 +13,9 @@ import socket
 import subprocess
 import unittest
 
+from clients.javascript import quorate
 from cluster import BIN, PATIENCE, ROOT, Threads, in_threads
-from javascript import quorate
-from quickstart import Quickstart
+from manual.quickstart import Quickstart
 
 
 def commands_of(output):

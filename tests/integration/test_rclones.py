@@ -10,9 +10,9 @@ import unittest
 from typing import Any
 from unittest import mock
 
-import destinations
 from cluster import ClusterTest, die_with_parent, wait_until
-from command import run_command
+from operations import destinations
+from operations.command import run_command
 
 
 class Rclones(ClusterTest):

@@ -7,7 +7,7 @@ import shutil
 import unittest
 
 from cluster import PATIENCE, Cluster, wait_until
-from command import begin_command
+from operations.command import begin_command
 
 KEYS = 50
 

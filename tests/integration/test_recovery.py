@@ -10,7 +10,7 @@ from typing import Any
 from unittest import mock
 
 from cluster import wait_until
-from guarded import ADMIN, GuardedCluster, GuardedTest
+from security.guarded import ADMIN, GuardedCluster, GuardedTest
 
 
 class Recovery(GuardedTest):

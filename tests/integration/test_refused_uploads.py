@@ -9,7 +9,7 @@ from typing import Any, Iterator
 
 import beat
 import http2
-from refusals import SIZE, RefusingTest, Upload
+from security.refusals import SIZE, RefusingTest, Upload
 
 WINDOW_UPDATE, FRAME, MIB = 8, 16000, 1024 * 1024
 FIRST_WINDOW = 128 * 1024

@@ -3,7 +3,7 @@
 """An atomic batch holds a key when the power fails, for a moment or for two days."""
 import unittest
 
-import power_cuts
+from stores import power_cuts
 
 
 class Release(power_cuts.Release):

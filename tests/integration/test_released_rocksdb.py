@@ -8,9 +8,9 @@ import shutil
 import tempfile
 import unittest
 
-import stored_data
 from cluster import BIN, ROOT
 from releases import PROGRAMS, call, compile_in
+from stores import stored_data
 
 SUITES = r"conformance\.\w+|unit\.engine\.[\w.]+"
 WHOLE_PROGRAMS = r"integration\.(stored_data|main_job|damage|archive)"

@@ -13,15 +13,15 @@ import unittest
 from typing import Any, Callable
 from unittest import mock
 
-from certificates import Certificates, TlsTest
 from chance import drawn
+from clients.javascript import quorate
 from cluster import ROOT, ClusterTest
-from command import UNATTENDED, begin_command, run_command
-from copies import Data, Writer, read_cluster
-from guarded import ADMIN, GuardedCluster, GuardedTest, add_settings
-from javascript import quorate
+from operations.command import UNATTENDED, begin_command, run_command
+from operations.copies import Data, Writer, read_cluster
 from preloaded import COMMAND
-from step_relay import StepRelay
+from security.certificates import Certificates, TlsTest
+from security.guarded import ADMIN, GuardedCluster, GuardedTest, add_settings
+from traffic.step_relay import StepRelay
 
 KINDS = {"default": "mixed", "bank": "cas", "cache": "lww", "social": "crdt"}
 ROUNDS = 6

@@ -6,7 +6,7 @@ import json
 import unittest
 
 from cluster import PATIENCE, Cluster, Threads, wait_until
-from command import begin_command
+from operations.command import begin_command
 
 WRITERS, PARTITIONS = 3, 64
 

@@ -8,7 +8,7 @@ import unittest
 import beat
 from client import new_key
 from cluster import Cluster, wait_until
-from counting_relay import GAUGES, REPLY, CountingRelay, Trips
+from traffic.counting_relay import GAUGES, REPLY, CountingRelay, Trips
 
 # A proxy chooses its path by the round trips that it has measured, and counts longer ones as this
 # many seconds. So however busy the machine is, zone b seems equally far.

@@ -8,7 +8,7 @@ import tempfile
 import unittest
 
 from client import ROOT
-from quickstart import Quickstart
+from manual.quickstart import Quickstart
 
 COMMAND = ROOT / "deploy" / "quorate"
 ROOM = 3  # bytes that a file can still take, less than any command prints

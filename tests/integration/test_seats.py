@@ -10,7 +10,7 @@ import time
 import unittest
 
 from cluster import PATIENCE, Cluster, wait_until
-from linked import NAMESPACES, SeatedCluster
+from security.linked import NAMESPACES, SeatedCluster
 
 # A record remembers its last 128 writes; the outcome of one that more have overtaken is unknown.
 # The machine may keep one proxy waiting for that long. So each thread waits for all others when it

@@ -7,10 +7,10 @@ import signal
 import time
 import unittest
 
-from access import identity, reload
 from cluster import ROOT
-from guarded import GuardedCluster, GuardedTest, add_settings, write_access
 from releases import call
+from security.access import identity, reload
+from security.guarded import GuardedCluster, GuardedTest, add_settings, write_access
 
 MAKE = ROOT / "deploy" / "make-certificate"
 

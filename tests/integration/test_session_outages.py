@@ -7,7 +7,7 @@ import unittest
 
 from client import new_key
 from cluster import ClusterTest, Threads, wait_until
-from sessions import Session
+from traffic.sessions import Session
 
 PASSIVE = {"Prefer": "session=passive"}
 KEYS = 12  # A token cannot list so many.

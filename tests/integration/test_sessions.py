@@ -11,7 +11,7 @@ import unittest
 
 from client import new_key, target
 from cluster import BIN, PATIENCE, Cluster, ClusterTest, wait_until
-from sessions import CHANCE, NAMESPACE, Session
+from traffic.sessions import CHANCE, NAMESPACE, Session
 
 PROXIES = 3
 POLL_SECONDS = 15

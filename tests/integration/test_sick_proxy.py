@@ -7,12 +7,12 @@ import threading
 import time
 import unittest
 
-import javascript
 import stutter
-from client_cases import LONG
+from clients import javascript
+from clients.client_cases import LONG
+from clients.javascript import quorate
 from cluster import ClusterTest, Threads, wait_until
-from faulty_relay import FaultyRelay
-from javascript import quorate
+from traffic.faulty_relay import FaultyRelay
 
 
 class Python(ClusterTest):

@@ -9,10 +9,9 @@ import threading
 import time
 import unittest
 
-import browser
-import javascript
+from clients import browser, javascript
+from clients.javascript import quorate
 from cluster import Threads, in_threads, wait_until
-from javascript import quorate
 
 NAMESPACES = json.dumps({"namespaces": [
     {"name": kind, "kind": kind, "n": 3, "rs": 2, "ws": 2, "read": "quorum", "write": "quorum"}

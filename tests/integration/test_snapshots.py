@@ -13,9 +13,9 @@ import threading
 import time
 import unittest
 
-from backups import Relay
-from batches import LINES, AtomicTest, add, get
 from cluster import ROOT, Threads, wait_until
+from operations.backups import Relay
+from traffic.batches import LINES, AtomicTest, add, get
 
 
 class SnapshotTest(AtomicTest):

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from cluster import Cluster, wait_until
-from command import run_command
+from operations.command import run_command
 
 COUNT, SIZE = 100, 50000
 SMALL_BUFFER = "write_buffer_bytes = 1048576;\n"

@@ -10,9 +10,9 @@ import unittest
 from typing import Any
 
 from cluster import Cluster, wait_until
-from command import run_unattended
-from linked import SeatedCluster
-from troubles import await_trouble, look
+from operations.command import run_unattended
+from operations.troubles import await_trouble, look
+from security.linked import SeatedCluster
 
 PATHS = ["kv/default/a?level=strong", "kv/default?order=key", "changes/default?since=now"]
 

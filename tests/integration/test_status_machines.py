@@ -4,8 +4,8 @@
 import unittest
 
 from cluster import BIN, FAKETIME, Cluster, Threads
-from linked import SecurableCluster
-from troubles import await_trouble
+from operations.troubles import await_trouble
+from security.linked import SecurableCluster
 
 
 class Machines(unittest.TestCase):

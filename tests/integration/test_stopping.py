@@ -14,7 +14,7 @@ import unittest
 import http2
 from client import target
 from cluster import PATIENCE, Cluster, Threads, wait_until
-from raw_http import LIVE, connect, read_answer
+from traffic.raw_http import LIVE, connect, read_answer
 
 STOPS = int(os.environ.get("QUORATE_STOPS", "3"))
 

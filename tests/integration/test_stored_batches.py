@@ -15,11 +15,11 @@ import unittest
 from typing import Any
 
 from cluster import FAKETIME, Cluster, wait_until
-from command import run_unattended
-from counting_relay import HEAD, CountingRelay, Trips
+from operations.command import run_unattended
+from operations.troubles import await_trouble, look
 from releases import build, load_for_versions
-from stored_data import BEGINNING, cluster_in_the_past, find_archive, pack, unpack
-from troubles import await_trouble, look
+from stores.stored_data import BEGINNING, cluster_in_the_past, find_archive, pack, unpack
+from traffic.counting_relay import HEAD, CountingRelay, Trips
 
 ACCEPTS = 19, 122  # These are the types of ACC and EARLY_ACC.
 DAY = 86400

@@ -20,15 +20,15 @@ import tarfile
 import tempfile
 import unittest
 
-from access import TOKENS, bearer, identity
 from cluster import BIN, IS_NIGHT, Cluster, wait_until
-from guarded import ADMIN, ADMIN_IDENTITY
-from hidden_writes import KEY, VALUE, hide_a_write
-from power_cuts import AFTER_A_POWER_CUT, LATER
+from operations.troubles import await_trouble, look
 from releases import LAST, OLDEST_PEER, VERSIONS, build, load_for_versions, since
-from stored_data import (Basics, Deletions, Growth, cluster_in_the_past, find_archive, holds, pack,
-                         read, succeeds, write)
-from troubles import await_trouble, look
+from security.access import TOKENS, bearer, identity
+from security.guarded import ADMIN, ADMIN_IDENTITY
+from stores.hidden_writes import KEY, VALUE, hide_a_write
+from stores.power_cuts import AFTER_A_POWER_CUT, LATER
+from stores.stored_data import (Basics, Deletions, Growth, cluster_in_the_past, find_archive, holds,
+                                pack, read, succeeds, write)
 
 AS_ADMIN = "-H", f"Authorization: Bearer {ADMIN}"
 

@@ -10,11 +10,11 @@ import time
 import unittest
 import urllib.parse
 
-from access import BODIES, OPENING, AccessTest, bearer, identity
-from batches import LINES
 from client import CONTRACT, Client, new_key
 from cluster import PATIENCE
-from periods import forge, milliseconds, moment
+from security.access import BODIES, OPENING, AccessTest, bearer, identity
+from traffic.batches import LINES
+from traffic.periods import forge, milliseconds, moment
 
 # Each name of the other tenant has this word, and no request has it, except as a guess.
 SECRET = "hush"

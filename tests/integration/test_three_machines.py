@@ -7,7 +7,7 @@ their own, and the packages are installed as the page says.
 import unittest
 
 from cluster import wait_until
-from sites import SERVICES, Site
+from hosts.sites import SERVICES, Site
 
 
 class Page(Site):

@@ -16,11 +16,11 @@ from unittest import mock
 import http2
 import test_connections
 import test_main_job
-from certificates import Certificates, TlsTest
 from chance import drawn
 from client import curl, target
 from cluster import BIN, PATIENCE, in_threads, wait_until
-from raw_http import LIVE, read_answer, wait_closed
+from security.certificates import Certificates, TlsTest
+from traffic.raw_http import LIVE, read_answer, wait_closed
 from test_connections import metric
 
 MIB = 1024 * 1024

@@ -7,10 +7,10 @@ import shutil
 import unittest
 
 import releases
-from access import TOKENS, identity, reload, sha256
 from cluster import in_threads, wait_until
-from etcds import Etcd
-from guarded import ADMIN, GuardedCluster, GuardedTest, add_settings, write_access
+from operations.etcds import Etcd
+from security.access import TOKENS, identity, reload, sha256
+from security.guarded import ADMIN, GuardedCluster, GuardedTest, add_settings, write_access
 
 PATH = "/v1/cluster/tokens"
 PATIENT = ("--wait", "300")

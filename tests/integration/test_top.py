@@ -9,10 +9,10 @@ import unittest
 from typing import Any
 
 import beat
-from access import IDENTITIES, TOKENS, AccessTest, bearer, identity
 from client import new_key
 from cluster import ROOT, ClusterTest, Threads, wait_until
-from command import run_command
+from operations.command import run_command
+from security.access import IDENTITIES, TOKENS, AccessTest, bearer, identity
 
 TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 

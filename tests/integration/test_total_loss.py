@@ -10,11 +10,11 @@ import shutil
 import unittest
 
 from cluster import BIN, ROOT, wait_until
-from destinations import ADDRESS, PASSWORD, S3_SERVER, USER, fetch_s3_server
+from hosts.packages import make_packages
+from hosts.sites import Site
+from manual.pages import block, under
+from operations.destinations import ADDRESS, PASSWORD, S3_SERVER, USER, fetch_s3_server
 from own_network import in_own_network
-from packages import make_packages
-from pages import block, under
-from sites import Site
 
 COMPUTER, FOUNDERS, LATER, NEW = 9, (0, 1, 2), (3, 4, 5), (6, 7, 8)
 # It makes some transfers, and prints all that the cluster has.

@@ -9,12 +9,12 @@ import unittest
 from typing import Any
 
 import beat
-import browser
 from client import Client, new_key
+from clients import browser
 from cluster import ROOT, in_threads, wait_until
-from pages import Shell
-from printed import examples_of
-from regions import EXAMPLES, TRIP_MS, RegionsTest, compare_levels
+from manual.pages import Shell
+from manual.printed import examples_of
+from manual.regions import EXAMPLES, TRIP_MS, RegionsTest, compare_levels
 
 UVICORN = [sys.executable, "-m", "uvicorn", "app:app", "--log-level", "warning", "--port"]
 EXPRESS, FEED = ["node", EXAMPLES / "web/app.mjs"], ["node", EXAMPLES / "feed/server.mjs"]

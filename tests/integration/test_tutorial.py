@@ -16,9 +16,9 @@ import tempfile
 import unittest
 
 from cluster import BIN, PATIENCE, ROOT, wait_until
-from pages import Shell
-from printed import Example, differences, examples_of
-from quickstart import Quickstart
+from manual.pages import Shell
+from manual.printed import Example, differences, examples_of
+from manual.quickstart import Quickstart
 
 # Their examples build on each other, in this order.
 DOCUMENTS = tuple(f"api/docs/{name}.md" for name in (

@@ -8,10 +8,10 @@ import json
 import struct
 import unittest
 
-from batches import BatchTest
 from client import new_key
 from cluster import wait_until
-from sessions import Session
+from traffic.batches import BatchTest
+from traffic.sessions import Session
 
 XXHASH = ctypes.CDLL("libxxhash.so.0")
 XXHASH.XXH64.restype = XXHASH.XXH3_64bits_withSeed.restype = ctypes.c_uint64

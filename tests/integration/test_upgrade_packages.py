@@ -8,10 +8,10 @@ import unittest
 
 import releases
 from cluster import BIN, ROOT, wait_until
-from packages import make_packages
-from pages import commands_of
+from hosts.packages import make_packages
+from hosts.sites import PAGE, Site
+from manual.pages import commands_of
 from releases import LAST, call
-from sites import PAGE, Site
 
 TOO_OLD = "0.1.0-3"
 NO_HISTORY = releases.why_impossible(TOO_OLD)

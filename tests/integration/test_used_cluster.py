@@ -14,8 +14,8 @@ from typing import Any
 
 from client import Client
 from cluster import BIN, PATIENCE, ROOT, Cluster, Process, Threads, wait_until
-from guarded import ADMIN, ADMIN_IDENTITY, add_settings
-from quickstart import Quickstart
+from manual.quickstart import Quickstart
+from security.guarded import ADMIN, ADMIN_IDENTITY, add_settings
 
 SMALL_TABLES = {"QUORATE_NODE_WRITE_BUFFER_BYTES": str(1 << 20)}
 SETTINGS = f"vote_wait_ms = {int(1000 * PATIENCE)};"

@@ -10,9 +10,9 @@ import unittest
 
 from client import ROOT
 from cluster import PATIENCE, Cluster
-from faulty_relay import ETAGS, FaultyRelay
+from manual.printed import examples_of
 from preloaded import COMMAND, run_preloaded
-from printed import examples_of
+from traffic.faulty_relay import ETAGS, FaultyRelay
 
 # Tab is pressed in a real bash, and the command is then replaced by one that prints its last word.
 COMPLETE = b"%s\t\x01last \n"

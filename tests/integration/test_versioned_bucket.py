@@ -13,11 +13,11 @@ import time
 import unittest
 from unittest import mock
 
-import destinations
 from cluster import ROOT, Cluster, die_with_parent, wait_until
-from command import run_command
+from manual.pages import block
+from operations import destinations
+from operations.command import run_command
 from own_network import LOOPBACK, in_own_network
-from pages import block
 
 KEYS = {"admin": ["Admin"],
         "offsite": [f"{action}:backups" for action in ("Read", "Write", "List")]}

@@ -10,8 +10,8 @@ import unittest
 from typing import Any
 
 from cluster import BIN, wait_until
-from damage import damage_largest_table
-from on_call import OnCall
+from operations.on_call import OnCall
+from stores.damage import damage_largest_table
 
 
 class WayOut(OnCall):

@@ -13,10 +13,10 @@ from typing import Any, Callable, Iterator
 
 import yaml
 
-import javascript
+from clients import javascript
+from clients.javascript import quorate
 from cluster import in_threads, wait_until
-from faulty_relay import FaultyRelay
-from javascript import quorate
+from traffic.faulty_relay import FaultyRelay
 
 LONG = 60  # seconds: the cases are about what is answered, not how soon
 METHODS = [name for name in vars(quorate.Quorate)

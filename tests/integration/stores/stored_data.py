@@ -11,7 +11,7 @@ from client import new_key, target
 from cluster import BIN, FAKETIME, TIMEOUT_MS, Cluster, wait_until
 from releases import LAST
 
-GOLDEN = pathlib.Path(__file__).resolve().parents[1] / "golden"
+GOLDEN = pathlib.Path(__file__).resolve().parents[2] / "golden"
 NODES = 3
 BEGINNING = 1717243200  # 2024-06-01 12:00 UTC
 JSON = {"Content-Type": "application/json"}

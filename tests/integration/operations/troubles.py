@@ -4,7 +4,7 @@ import re
 from typing import Any
 
 from cluster import wait_until
-from command import run_unattended
+from operations.command import run_unattended
 
 
 def look(cluster: Any) -> Any:

@@ -1,11 +1,10 @@
-#!/usr/bin/env python3
 """Renews deploy/docs/page.png, the picture in the README. It needs chromium, and the programs in
-QUORATE_BIN."""
+QUORATE_BIN. Run it in tests/integration: python3 -m manual.page_picture"""
 import contextlib
 
-import browser
+from clients import browser
 from cluster import ROOT
-from regions import RegionsTest, compare_levels
+from manual.regions import RegionsTest, compare_levels
 
 
 def main() -> None:

@@ -9,7 +9,7 @@ import tempfile
 
 from client import target
 from cluster import PATIENCE, ROOT, ClusterTest, wait_until
-from raw_http import LIVE, read_answer
+from traffic.raw_http import LIVE, read_answer
 
 
 class Certificates:

@@ -9,10 +9,10 @@ import unittest
 from typing import Iterator
 
 from cluster import BIN, ROOT, wait_until
-from machines import Machines, why_impossible
+from hosts.machines import Machines, why_impossible
+from hosts.packages import as_first_release, as_next_release, make_archive, make_packages, repack
+from manual.pages import block, commands_of, under
 from own_network import in_own_network
-from packages import as_first_release, as_next_release, make_archive, make_packages, repack
-from pages import block, commands_of, under
 
 PAGE = ROOT / "deploy" / "docs" / "by-hand.md"
 # Ids that the page shows for those that its commands print.

@@ -8,7 +8,7 @@ import unittest
 from typing import Any
 
 from cluster import BIN, Cluster, Process, wait_until
-from command import run_unattended
+from operations.command import run_unattended
 
 SETTINGS = "vote_wait_ms = 2000; repair_bytes_per_second = 1048576;"
 

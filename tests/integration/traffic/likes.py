@@ -1,8 +1,8 @@
 """Likes of one post while proxies are killed. The tests that use this say how many."""
 import unittest
 
+from clients.javascript import quorate
 from cluster import Cluster, Threads, wait_until
-from javascript import quorate
 
 THREADS = 8
 COSTS = ("quorate_node_stores_total", "quorate_node_committed_bytes_total")

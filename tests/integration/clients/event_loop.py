@@ -8,7 +8,7 @@ import os
 import threading
 from typing import Any, Callable
 
-from javascript import Function, quorate
+from clients.javascript import Function, quorate
 
 COMPLAINTS = logging.handlers.BufferingHandler(1000)
 COMPLAINTS.setLevel(logging.WARNING)

@@ -6,7 +6,7 @@ import pathlib
 import random
 from typing import Any
 
-from javascript import quorate
+from clients.javascript import quorate
 
 # A namespace maps (kind of record, name, member) to a value.
 Records = dict[tuple[str, str, str], Any]

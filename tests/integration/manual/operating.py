@@ -1,8 +1,8 @@
 """The cases that type the operators' pages. They run once with the packages, and once with the
 archive."""
 from cluster import wait_until
-from pages import block, inline
-from sites import SERVICES, Installed
+from hosts.sites import SERVICES, Installed
+from manual.pages import block, inline
 
 METRICS = "curl 127.0.0.1:8080/metrics | grep 'quo_open\\|quo_links_plain'"
 # Stands in for the operator's editor: it raises the epoch, and changes a timeout.

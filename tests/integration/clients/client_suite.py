@@ -5,11 +5,11 @@ import inspect
 import re
 import subprocess
 
-import javascript
-from client_cases import LONG, METHODS, SUITE, Play, expect
+from clients import javascript
+from clients.client_cases import LONG, METHODS, SUITE, Play, expect
+from clients.javascript import quorate
 from cluster import ROOT, TIMEOUT_MS, Cluster, wait_until
-from faulty_relay import FaultyRelay
-from javascript import quorate
+from traffic.faulty_relay import FaultyRelay
 
 NAMESPACES = [{"id": number, "name": name, "timeout_ms": TIMEOUT_MS, **settings}
               for number, (name, settings) in enumerate(SUITE["namespaces"].items(), 1)]

@@ -10,7 +10,7 @@ import urllib.parse
 from typing import Any, Callable, Dict, Optional
 from unittest import mock
 
-from destinations import s3_remote
+from operations.destinations import s3_remote
 
 THERE = "offsite:backups"
 CUT, STALL, REFUSE, VANISH = "cut", "stall", "refuse", "vanish"

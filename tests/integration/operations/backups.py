@@ -18,8 +18,8 @@ from typing import Any
 
 import releases
 from client import ROOT
+from clients.javascript import quorate
 from cluster import Cluster
-from javascript import quorate
 from preloaded import Run
 
 NAMESPACES = [

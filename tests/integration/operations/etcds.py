@@ -11,7 +11,7 @@ from typing import Any, Dict, List, Optional, Tuple
 
 import beat
 from cluster import Ports, Process, die_with_parent, wait_until
-from command import run_unattended
+from operations.command import run_unattended
 
 PASSWORD = "not in any log"
 # What members say to who asks again for what an unanswered request has done after all.

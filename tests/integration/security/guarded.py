@@ -6,9 +6,9 @@ import re
 import unittest
 from typing import Any
 
-from access import bearer, identity
 from cluster import Cluster, wait_until
-from command import run_command
+from operations.command import run_command
+from security.access import bearer, identity
 
 ADMIN = "admin-" + 32 * "x"
 ADMIN_IDENTITY = identity("admin", 'write = "*"; watch = true; operate = true; grant = true;',

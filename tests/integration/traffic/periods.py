@@ -4,8 +4,8 @@ import datetime
 import hmac
 import json
 
-from batches import LINES
 from cluster import ClusterTest
+from traffic.batches import LINES
 
 KINDS = ("default", "bank", "cache", "social")
 DERIVED = b"quorate session token\0"

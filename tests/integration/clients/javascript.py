@@ -24,10 +24,10 @@ import threading
 from typing import Any, Callable, Iterator
 
 import beat
-import browser
+from clients import browser
 
 FOLDER = pathlib.Path(__file__).resolve().parent
-ROOT = FOLDER.parents[1]
+ROOT = FOLDER.parents[2]
 sys.path.insert(0, str(ROOT / "api" / "clients" / "python"))
 quorate: Any = importlib.import_module("quorate")
 
@@ -167,7 +167,8 @@ class _Files(http.server.SimpleHTTPRequestHandler):
 
     def do_GET(self) -> None:
         if self.path == "/":
-            self.answer("<script type=module src=tests/integration/serve_javascript.mjs></script>")
+            self.answer("<script type=module "
+                        "src=tests/integration/clients/serve_javascript.mjs></script>")
         elif self.path == "/next":
             self.answer(self.server.page.lines.get())
         else:

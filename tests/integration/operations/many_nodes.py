@@ -7,10 +7,10 @@ import statistics
 from typing import Any
 
 import beat
-from backups import BackupTest
-from batches import LINES
 from cluster import ClusterTest, wait_until
-from copies import read_backup
+from operations.backups import BackupTest
+from operations.copies import read_backup
+from traffic.batches import LINES
 
 KEYS = [f"key-{number:04}" for number in range(1000)]
 

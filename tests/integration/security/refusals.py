@@ -2,9 +2,9 @@
 import dataclasses
 from typing import Any, Iterator
 
-from access import OPENING, TOKENS, AccessFile, bearer, identity, reload
-from certificates import TlsTest
 from cluster import TIMEOUT_MS, wait_until
+from security.access import OPENING, TOKENS, AccessFile, bearer, identity, reload
+from security.certificates import TlsTest
 
 SIZE = 500_000  # several times the first window of an HTTP/2 stream
 NAMESPACES: dict[str, dict[str, Any]] = {

@@ -10,12 +10,11 @@ import subprocess
 import tempfile
 import unittest
 
-import destinations
-import machines
-import other_systems
-from buildah import Buildah
 from cluster import BIN, PATIENCE, ROOT, die_with_parent, wait_until
-from packages import make_packages
+from hosts import machines, other_systems
+from hosts.buildah import Buildah
+from hosts.packages import make_packages
+from operations import destinations
 
 CLEAN = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin:/source/deploy", "HOME": "/root"}
 # docker exec would leave a mere chroot, so the system becomes the real root.

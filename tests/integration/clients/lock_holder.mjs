@@ -1,5 +1,5 @@
 // The holder of test_locks.py in JavaScript: node lock_holder.mjs URL
-import { Line, LockLost, Quorate, QuorateError } from '../../api/clients/javascript/quorate.js';
+import { Line, LockLost, Quorate, QuorateError } from '../../../api/clients/javascript/quorate.js';
 
 const q = new Quorate(process.argv[2]);
 const say = (...words) => console.log(JSON.stringify(words));

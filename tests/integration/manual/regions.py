@@ -6,9 +6,9 @@ import unittest
 from typing import Any
 
 import beat
-import browser
+from clients import browser
 from cluster import ROOT, die_with_parent, wait_until
-from quickstart import Quickstart
+from manual.quickstart import Quickstart
 
 TRIP_MS = 600  # longer than by default, so that a read on a busy machine still overtakes a write
 EXAMPLES = ROOT / "api/examples"

@@ -8,8 +8,8 @@ import signal
 import subprocess
 from typing import Any, Iterator, Sequence
 
-import other_systems
 from cluster import ROOT, die_with_parent, wait_until
+from hosts import other_systems
 from releases import call
 
 # Debian's slim image leaves out the same files.

@@ -1,0 +1,1 @@
+"""The client libraries, browsers, and the programs that tests run with them."""

@@ -1,0 +1,1 @@
+"""Types the commands of the manual, and compares what they print."""

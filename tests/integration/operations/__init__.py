@@ -1,0 +1,1 @@
+"""The operator's work: the command, backups, incidents and etcd."""

@@ -1,0 +1,1 @@
+"""Tokens, rights and TLS, and clusters that demand them."""

@@ -1,0 +1,1 @@
+"""Requests of each kind, and the relays that delay, count or spoil them."""
