@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 # labels: integration quick
-"""The programs that the HTTP reference shows for copying do what it says of them."""
+"""The script that the manual shows for following a value does what it says."""
 import re
 import subprocess
-import sys
 import time
 import unittest
 
@@ -11,12 +10,8 @@ from client import ROOT
 from cluster import ClusterTest, die_with_parent, wait_until
 
 WAIT = "wait=50s"
-REFERENCE = (ROOT / "api" / "docs" / "waiting.md").read_text(encoding="utf-8")
+REFERENCE = (ROOT / "api" / "docs" / "changes.md").read_text(encoding="utf-8")
 SHOWN = "http://127.0.0.1:8080/v1/kv/default/colour"
-PRINT = """
-for value in follow(sys.argv[1]):
-    print("deleted" if value is None else value.decode(), flush=True)
-"""
 
 
 def example(language, word):
@@ -58,7 +53,7 @@ class Following(ClusterTest):
         responses = self.cluster.proxies[0].metrics().get("quo_http_responses_total", {})
         return responses.get('code="503"', 0)
 
-    def assert_followed(self, deleted, *command):
+    def assert_followed(self, *command):
         proxy = self.cluster.proxies[0]
         self.said, self.expected = self.follow(*command), []
         self.put("red")
@@ -77,20 +72,14 @@ class Following(ClusterTest):
         for node in self.cluster.nodes[1:]:
             node.start()
         self.put("green")
-        self.change(lambda: self.client.delete(self.prefix), *deleted)
+        self.change(lambda: self.client.delete(self.prefix))
         self.put("white")
 
     def test_in_the_shell(self):
         script = example("sh", "--etag-save")
         self.assertIn(SHOWN, script)
         url = f"http://127.0.0.1:{self.client.port}{self.target(self.prefix)}"
-        self.assert_followed([], "bash", "-c", script.replace(SHOWN, url))
-
-    def test_in_python(self):
-        program = example("python", "def follow(")
-        url = f"http://127.0.0.1:{self.client.port}{self.target(self.prefix)}"
-        self.assert_followed(["deleted"], sys.executable, "-c", f"import sys\n{program}{PRINT}",
-                             url)
+        self.assert_followed("bash", "-c", script.replace(SHOWN, url))
 
 
 if __name__ == "__main__":

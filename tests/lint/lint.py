@@ -25,6 +25,7 @@ import libraries
 import links
 import pages
 import plain
+import promises
 import python_style
 import reference
 import remedies
@@ -52,6 +53,7 @@ CHECKS = {
     "events": events.check,
     "citations": citations.check,
     "pages": pages.check,
+    "promises": promises.check,
     "reference": reference.check,
     "plain": plain.check,
     "python": python_style.check,

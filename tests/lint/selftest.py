@@ -24,6 +24,7 @@ import links
 import new_files
 import pages
 import plain
+import promises
 import python_style
 import reference
 import remedies
@@ -443,6 +444,34 @@ class PagesTest(Planted):
     def test_found(self):
         self.assert_found(pages, "api/docs/sets.md", "# Sets\n\nText.\n", "README.md has no link")
         self.assert_found(pages, "tests/README.md", "# T\n\n## Sections\n", "begin with a title")
+
+
+class PromisesTest(Planted):
+    PAGE = "# Guarantees\n\n## Promises\n\n- **Twice.** It holds.\n  {}\n\n## Limits\n\n- None.\n"
+
+    def setUp(self):
+        super().setUp()
+        self.plant("tests/sim/CMakeLists.txt", "quo_add_test(sim.day COMMAND sim)\n"
+                                               "quo_add_test(sim.more COMMAND sim LABELS night)\n")
+        self.plant("tests/sim/mutant_seeds.txt", "NO_TWICE 1 1\nGONE 1 1\n")
+        self.plant("tests/unit/api/test_twice.c", "int planted = QUO_MUTANT_NO_TWICE;\n")
+        self.plant("tests/unit/api/test_other.c", "int planted;\n")
+        self.plant("tests/integration/test_day.py", "# labels: integration\n")
+        self.plant("tests/integration/test_more.py", "# labels: integration night\n")
+
+    def test_clean(self):
+        for evidence in ("(`sim.day`, `NO_TWICE`)", "(`unit.api.twice`, `NO_TWICE`)",
+                         "(`integration.day`)"):
+            self.plant(promises.PAGE, self.PAGE.format(evidence))
+            self.assert_clean(promises)
+
+    def test_found(self):
+        self.assert_found(promises, promises.PAGE, "# Guarantees\n", "no section")
+        self.assert_found(promises, promises.PAGE, self.PAGE.format("Truly."), "end the promise")
+        for test in "sim.more", "sim.gone", "integration.more", "integration.gone", "unit.api.gone":
+            self.assert_found(promises, promises.PAGE, self.PAGE.format(f"(`{test}`)"), "no test")
+        for evidence in "(`sim.day`, `GONE`)", "(`unit.api.other`, `NO_TWICE`)":
+            self.assert_found(promises, promises.PAGE, self.PAGE.format(evidence), "nothing shows")
 
 
 class ReferenceTest(Planted):

@@ -1,6 +1,6 @@
-/* Holds the cluster to its promises about writes at any level (api/docs/levels.md): with r + w > N
- * a read sees them, and one that a surviving disk has acknowledged takes effect, unless a later one
- * does. */
+/* Holds the cluster to its promises about writes at any level (api/docs/guarantees.md): with
+ * r + w > N a read sees them, and one that a surviving disk has acknowledged takes effect, unless a
+ * later one does. */
 #include "sim.h"
 
 void sim_acknowledged_note(struct sim *sim, struct sim_op *op, const struct quo_response *response)
