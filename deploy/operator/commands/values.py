@@ -33,7 +33,8 @@ def read_status(text: str) -> int:
 OPTIONS: Dict[str, Dict[str, Any]] = {
     "--prefix": {"action": "store_true", "help": "all keys that begin with KEY"},
     "--level": {"choices": LEVELS, "metavar": "LEVEL",
-                "help": f"{', '.join(LEVELS)}; default: that of the namespace"},
+                "help": f"{', '.join(LEVELS)}; default: that of the namespace. Writes refuse "
+                        "bounded, and listings refuse bounded and strong"},
     "-r": {"metavar": "NUMBER", "type": int, "help": "wait for this many replicas to answer"},
     "-w": {"metavar": "NUMBER", "type": int, "help": "wait for this many replicas to confirm"},
     "--max-stale": {"metavar": "DURATION", "help": "for level bounded, such as 500ms"},
