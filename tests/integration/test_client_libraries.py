@@ -101,8 +101,8 @@ class Python(Suite, ClusterTest):
         client.put("bank", self.prefix, "one")
 
         def waiting():
-            return sum(int(re.search(r"^quo_http_requests_waiting (\d+)", text, re.M)[1])
-                       for text in Play(self).read_metrics())
+            """Each proxy also counts the request for its metrics."""
+            return any(one.metric("quo_http_requests_waiting") > 1 for one in self.cluster.proxies)
 
         async def main():
             seen = asyncio.Queue()

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration
 """The life of client connections: what comes while a request waits, limits, floods, the end."""
+import contextlib
 import json
 import pathlib
 import re
@@ -11,6 +12,7 @@ import struct
 import time
 import unittest
 
+import beat
 import http2
 from client import target
 from cluster import BIN, PATIENCE, Cluster, ClusterTest, Threads, wait_until
@@ -448,16 +450,14 @@ class TheEnd(unittest.TestCase):
             def get(_):
                 answers.append(cluster.client().get("key", "level=strong&timeout=8s"))
 
-            for node in cluster.nodes:
-                node.pause()
-            with Threads(get, 5):
+            # After two seconds, the proxy would give up on the nodes and refuse the requests.
+            with contextlib.ExitStack() as stack, beat.standing(), cluster.paused():
+                stack.enter_context(Threads(get, 5))
                 wait_until(lambda: metric(proxy, "quo_http_requests_waiting") == 6, 10,
                            "all wait, and the one that asks")
                 proxy.process.terminate()
                 wait_until(lambda: "proxy.stopping" in proxy.log(), 10, "it stops")
                 wait_until(lambda: not self.accepts(proxy), 10, "nobody is accepted")
-                for node in cluster.nodes:
-                    node.resume()
             self.assertEqual([a.body for a in answers], [b"value"] * 5)
             self.assertEqual({a.headers["Connection"] for a in answers}, {"close"})
             self.assertEqual(proxy.process.wait(15 * PATIENCE), 0)

@@ -8,6 +8,7 @@ import subprocess
 import time
 import unittest
 
+import beat
 from client import ROOT
 from cluster import ClusterTest, Threads, wait_until
 
@@ -69,7 +70,7 @@ class Overview(ClusterTest):
 
         def find_line():
             with contextlib.ExitStack() as stack:
-                with self.cluster.paused():
+                with beat.standing(), self.cluster.paused():
                     stack.enter_context(
                         Threads(lambda _: self.client.get(self.prefix, "level=all"), 1))
                     wait_until(lambda: b"requests_waiting 2\n" in proxy.get("/metrics")[2], 5,

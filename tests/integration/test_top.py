@@ -127,8 +127,9 @@ class Overload(ClusterTest):
             return read()["quo_namespace_received_bytes_total"]['namespace="default"']
         # Checking the first answer loads the contract, which must not prolong the node's silence.
         self.client.get("unknown")
-        with contextlib.ExitStack() as stack, self.cluster.paused():
+        with contextlib.ExitStack() as stack, contextlib.ExitStack() as pause:
             with beat.standing():
+                pause.enter_context(self.cluster.paused())
                 stack.enter_context(Threads(upload, uploads))
                 # The request for the metrics is itself waiting for its response.
                 wait_until(lambda: read()["quo_http_requests_waiting"][""] == uploads + 1, 10,

@@ -13,6 +13,7 @@ from typing import Any, Callable, Iterator
 
 import yaml
 
+import beat
 from clients import javascript
 from clients.javascript import quorate
 from cluster import in_threads, wait_until
@@ -167,6 +168,10 @@ class Play:
 
     def step(self, step: Step, more: dict[str, Any]) -> None:
         verb = next(iter(step))
+        if verb == "standing":
+            with beat.standing():
+                self.steps(step["steps"], **more)
+            return
         if "steps" in step:
             runs = {"threads": in_threads, "processes": in_processes,
                     "repeat": lambda function, count: list(map(function, range(count)))}

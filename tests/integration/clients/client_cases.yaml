@@ -12,6 +12,8 @@
 # Other steps:
 #   kill, stop, start, pause, resume   these processes
 #   threads, processes, repeat         so many times its "steps"; $n counts those at once, $turn the others
+#   standing   its "steps" run while the test's clock stands. Two seconds after a pause, the proxies give up on a node
+#              and refuse requests at once, so a case that needs them to wait must not lose that time
 #   until    a proxy has counted this metric since the last "begin"; gives its name
 #   session  a new client's session(), with this token
 #   member   of a result: [RESULT, NAME or INDEX, ...]
@@ -709,10 +711,12 @@ cases:
     steps:
     - {session: ~, as: user}
     - {stop: [node-1, node-2]}
-    - {pause: [node-3]}
-    - {threads: 30, steps: [{put: [cache, $k$n, $n], level: session, by: $user}], begin: writes}
-    - {until: quo_http_requests_waiting}
-    - {resume: [node-3]}
+    - standing: ~
+      steps:
+      - {pause: [node-3]}
+      - {threads: 30, steps: [{put: [cache, $k$n, $n], level: session, by: $user}], begin: writes}
+      - {until: quo_http_requests_waiting}
+      - {resume: [node-3]}
     - {end: $writes}
     - {member: [$user, token], gives: !matches '^[\w.-]{20,2100}$', as: token}
     - {stop: [node-3]}
@@ -791,19 +795,21 @@ cases:
     - repeat: 2
       steps:
       - {counter: [bank, $k]}
-      - {pause: &nodes [node-1, node-2, node-3]}
-      - {add: [bank, $k, 1], begin: cas}
-      - {until: &waiting quo_http_requests_waiting, as: proxy}
-      - {add: [social, $k, 1], begin: crdt}
-      - {until: *waiting}
-      - {batch: [!joined [!each [30, {op: add, ns: bank, key: $k, by: 1}], [{op: get, ns: bank, key: none}]]], begin: batch,
-         gives: !joined [!each [30, {status: 200}], [{status: 404}]]}
-      - {until: quo_http_batch_lines_total}
-      - {transfer: [[{op: add, ns: bank, key: "${k}a", by: -1}, {op: add, ns: bank, key: "${k}b", by: 1}]],
-         gives: !each [2, {outcome: applied}], begin: transfer}
-      - {until: *waiting}
-      - {kill: [$proxy]}
-      - {resume: *nodes}
+      - standing: ~
+        steps:
+        - {pause: &nodes [node-1, node-2, node-3]}
+        - {add: [bank, $k, 1], begin: cas}
+        - {until: &waiting quo_http_requests_waiting, as: proxy}
+        - {add: [social, $k, 1], begin: crdt}
+        - {until: *waiting}
+        - {batch: [!joined [!each [30, {op: add, ns: bank, key: $k, by: 1}], [{op: get, ns: bank, key: none}]]], begin: batch,
+           gives: !joined [!each [30, {status: 200}], [{status: 404}]]}
+        - {until: quo_http_batch_lines_total}
+        - {transfer: [[{op: add, ns: bank, key: "${k}a", by: -1}, {op: add, ns: bank, key: "${k}b", by: 1}]],
+           gives: !each [2, {outcome: applied}], begin: transfer}
+        - {until: *waiting}
+        - {kill: [$proxy]}
+        - {resume: *nodes}
       - {end: $cas}
       - {end: $crdt}
       - {end: $batch}
@@ -930,8 +936,11 @@ cases:
     # Some replica has the value when the time of the first attempt is over.
     steps:
     - {put: [cache, $k, before]}
-    - {pause: [node-2, node-3]}
-    - {put: [cache, $k, after], level: "eventual;w=2;dw=1;timeout=500ms", as: tag, begin: put}
+    - standing: ~
+      steps:
+      - {pause: [node-2, node-3]}
+      - {put: [cache, $k, after], level: "eventual;w=2;dw=1;timeout=500ms", as: tag, begin: put}
+      - {until: *waiting}
     - {until: 'quo_http_responses_total{code="504"}'}
     - {resume: [node-2, node-3]}
     - {end: $put}
