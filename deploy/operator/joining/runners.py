@@ -4,6 +4,7 @@ import pathlib
 import pwd
 import signal
 import subprocess
+import sys
 from typing import Dict, Union
 
 from cluster.client import Failure
@@ -53,7 +54,16 @@ class Services:
         systemctl("restart", f"quorate-{role}")
 
     def reload(self, role: str) -> None:
-        systemctl("reload", f"quorate-{role}")
+        """A mistake in any of the service's files fails the reload, and must not hold up new
+        certificates. Only a signal that cannot be sent is a failure."""
+        service = f"quorate-{role}"
+        try:
+            systemctl("reload", service)
+        except Failure:
+            systemctl("kill", "--kill-who=main", "--signal=HUP", service)
+            print(f"quorate: {service} was told to load its certificates, but the check of its "
+                  f"files failed\n  What to do: correct what journalctl -u {service} names, and "
+                  f"run systemctl reload {service}.", file=sys.stderr, flush=True)
 
     def check_alive(self) -> None:
         """systemd restarts a service that fails."""
