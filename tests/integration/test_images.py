@@ -3,6 +3,7 @@
 """Builds the images, and runs the three examples of containers.md in them. Each container has a
 network of its own, on a bridge. The test does what Docker, Compose or Kubernetes would."""
 import contextlib
+import os
 import pathlib
 import shutil
 import tempfile
@@ -124,6 +125,20 @@ class Images(unittest.TestCase):
             self.assertEqual(one.run("id", "-u"), "700\n")
             self.assertIn(f"quorate-{role} ", one.run(*one.config["Entrypoint"], "--version"))
             self.assertIn(library, one.run("ls", f"/usr/share/doc/quorate-{role}/licences"))
+
+    def test_a_contributor_runs_tests_in_a_checkout_of_their_own(self) -> None:
+        """The options are those of CONTRIBUTING.md, for a user whom the image does not know."""
+        page = (ROOT / "CONTRIBUTING.md").read_text()
+        self.assertRegex(page, r'(?s)--user .* --volume "\$PWD:/source" .* --target develop ')
+        checkout = self.folder / "checkout"
+        shutil.copytree(ROOT, checkout, symlinks=True,
+                        ignore=lambda folder, _: ["build"] if folder == str(ROOT) else [])
+        call("chown", "-R", "1234:1234", checkout)
+        self.buildah.build("develop")
+        one = Container(self.buildah, "develop", self.host,
+                        ["--user=1234:1234", f"--volume={checkout}:/source"])
+        self.assertIn("100% tests passed", one.run("tests/run", "-R", "unit.replica"))
+        self.assertEqual(os.listdir(checkout / "build"), ["container"])
 
 
 class ComposeFile(unittest.TestCase):
