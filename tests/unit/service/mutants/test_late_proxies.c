@@ -62,8 +62,8 @@ static bool stalls_between_regions(uint32_t ms, uint32_t period_ms)
 
 TEST(a_distant_proxy_gets_more_time_while_it_answers_pings)
 {
-    EXPECT_ONLY_WITHOUT(QUO_MUTANT_FAR_IS_STALLED, !stalls_between_regions(2900, 200));
-    assert_true(stalls_between_regions(3100, 200));
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_FAR_IS_STALLED, !stalls_between_regions(4900, 200));
+    assert_true(stalls_between_regions(5100, 200));
     EXPECT_ONLY_WITHOUT(QUO_MUTANT_SILENT_PROXY_AWAITED, stalls_between_regions(600, NEVER));
 }
 
@@ -97,4 +97,36 @@ TEST(a_write_that_loses_to_distant_batches_follows_them)
 {
     EXPECT_ONLY_WITHOUT(QUO_MUTANT_FAR_WRITE_STRAYS, write_follows_batches());
     EXPECT_ONLY_WITHOUT(QUO_MUTANT_FOLLOWER_STRAYS, write_follows_batches());
+}
+
+/* The second proxy is the key's own, so the write stays there after its first preemption. Only its
+ * second ballot shows a batch. */
+static bool write_leaves_own_proxy(void)
+{
+    static const bool all_up[] = {true, true};
+    char keys[] = "az";
+
+    restart_with_nodes_away(200);
+    while (quo_affinity(&w.map, all_up, w.map.namespaces[0].id, quo_slice(keys, 1)) != 1)
+        keys[0]++;
+    make_batch(QUO_REQUEST_ADD, keys);
+    run_batch(QUO_ATOMIC_WRITTEN);
+    world_skip(&w, 1000);
+    keys[1] = '\0';
+    const struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, keys, "1");
+    w.services[1].nack_preps = WORLD_REPLICAS;
+    world_submit(&w, 1, &put, &single);
+    world_run_but(&w, QUO_MESSAGE_REPLY);
+    for (int i = 0; i < WORLD_REPLICAS; i++)
+        world_deliver(&w, world_find(&w, QUO_MESSAGE_REPLY));
+    world_deliver(&w, world_find(&w, QUO_MESSAGE_PREP));
+    w.services[1].nack_preps = 2;
+    world_pass(&w, 900);
+    assert_int_equal(single.response.verdict, QUO_VERDICT_WRITTEN);
+    return w.services[0].forwards_in == 1;
+}
+
+TEST(a_write_follows_distant_batches_even_from_the_proxy_of_its_key)
+{
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_OWN_PROXY_KEEPS, write_leaves_own_proxy());
 }
