@@ -76,6 +76,9 @@ def register(subparsers) -> None:
     join.add_argument("--wait", action="store_true",
                       help="wait for the other first machines, instead of leaving that to a "
                            "service")
+    join.add_argument("--accept-slow", action="append", default=[], metavar="NAME",
+                      help="if this machine has to restart, rely on this node or proxy although "
+                           "it is slow; may be repeated, and is not remembered")
     join.add_argument("--as-service", action="store_true", help=argparse.SUPPRESS)
     foreground = command("run", "join and stay in the foreground, for containers",
                          "Joins without systemd, runs the node and the proxy until SIGTERM, "
@@ -84,7 +87,7 @@ def register(subparsers) -> None:
                          "(/var/lib/quorate).")
     foreground.add_argument("--back-up", action="store_true",
                             help="in a running container, only make its hourly backup now")
-    foreground.set_defaults(wait=True)
+    foreground.set_defaults(wait=True, accept_slow=[])
     for parser in join, foreground:
         _add_machine_options(parser)
     command("renew", "renew this machine's certificates if they are due",

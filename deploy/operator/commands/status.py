@@ -10,6 +10,7 @@ from typing import Any, Dict, List
 
 from cluster.client import Client, Failure, NoProxy, Refused, printable
 from cluster.plans import describe_plan
+from cluster.stopping import check_names, may_stop
 from terminal.formats import duration, size, table
 from terminal.progress import warn
 
@@ -35,21 +36,12 @@ def register(subparsers) -> None:
     parser.set_defaults(run=run)
 
 
-def _may_stop(cluster: Dict[str, Any], args: argparse.Namespace) -> bool:
-    nodes, proxies = cluster.get("nodes", []), cluster.get("all_proxies", [])
-    for name in args.may_stop, *args.accept_slow:
-        if name and all(one["name"] != name for one in nodes + proxies):
-            raise Failure(f"no node or proxy is named {printable(name)}; quorate status lists them")
-    if "stop_waits_for" not in cluster:
-        # An older proxy does not tell its troubles apart, so each of them counts.
-        return bool(cluster["may_stop" if "may_stop" in cluster else "well"])
-    # A node that has not reported its state may also be catching up, which nobody has accepted.
-    accepted = set(args.accept_slow) - {one["name"] for one in nodes if not one["takes_writes"]}
-    return set(cluster["stop_waits_for"]) <= {args.may_stop, *accepted}
-
-
 def _is_fine(cluster: Dict[str, Any], args: argparse.Namespace) -> bool:
-    return cluster["well"] if args.may_stop is None else _may_stop(cluster, args)
+    if args.may_stop is None:
+        return cluster["well"]
+    check_names(cluster.get("nodes", []) + cluster.get("all_proxies", []),
+                [args.may_stop, *args.accept_slow])
+    return may_stop(cluster, [args.may_stop], args.accept_slow)
 
 
 def _await_status(client: Client, args: argparse.Namespace) -> Dict[str, Any]:

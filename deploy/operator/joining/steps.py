@@ -10,6 +10,7 @@ from typing import Any, Callable, Dict, List
 
 from cluster.client import Failure, Refused, until_refused
 from cluster.plans import PLANS, begin_plan, follow_plan
+from cluster.stopping import may_stop
 from joining import backups, peers
 from joining.admission import is_founder
 from joining.cluster_file import ClusterFile
@@ -82,6 +83,7 @@ class Joining:
         self._machine, self._notes = runner.machine, runner.machine.notes
         self._replica = self._machine.identity("replica")
         self._client = peers.client_for(file, self._machine.url())
+        self._accepted_slow: List[str] = []
 
     def say(self, text: str) -> None:
         print(f"{self._notes.name}: {text}", flush=True)
@@ -124,8 +126,8 @@ class Joining:
                     peers.listening_address(self._notes.address), f"{machine.folder}/node.pem"))
             self._await(obstacle)
 
-    def finish(self, cluster: peers.Map) -> None:
-        machine, notes = self._machine, self._notes
+    def finish(self, cluster: peers.Map, accepted_slow: List[str]) -> None:
+        machine, notes, self._accepted_slow = self._machine, self._notes, accepted_slow
         variables = machine.write_settings(self._file, cluster)
         machine.write_identity(cluster)
         self._start(variables, cluster)
@@ -155,7 +157,7 @@ class Joining:
         if notes.started != digest:
             runner.enable()
             if not stopped and notes.member == self._replica and cluster["replicas"] >= REPLICAS:
-                self._await(self._why_not_stop)
+                self._await(lambda: self._why_not_stop(cluster))
         for role in variables:
             if role in stopped or notes.started != digest or \
                     role == "proxy" and name != notes.proxy_name:
@@ -164,13 +166,15 @@ class Joining:
         notes.started, notes.proxy_name = digest, name
         self._machine.save_notes()
 
-    def _why_not_stop(self) -> str:
+    def _why_not_stop(self, cluster: peers.Map) -> str:
         """Until its restart, the proxy may not serve HTTPS in the way that its settings say."""
+        own = [node["name"] for node in cluster["nodes"] if node["replica"] == self._replica]
         for url in self._client.url, self._machine.url(is_plain=True):
             with contextlib.suppress(Failure, OSError, HTTPException):
                 status = self._client.again(url).get("/v1/cluster")
-                return "" if status["may_stop"] else \
-                    f"waiting to restart: {status.get('why_not_stop') or status['summary']}"
+                if may_stop(status, [*own, self._notes.proxy_name], self._accepted_slow):
+                    return ""
+                return f"waiting to restart: {status.get('why_not_stop') or status['summary']}"
         return "waiting to restart: its proxy does not answer; stop that to restart at once"
 
     def _why_not_reached(self) -> str:

@@ -7,12 +7,15 @@ import sys
 import tempfile
 import time
 import unittest
+from typing import List
 from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
 from cluster.client import Failure
+from commands.joining import register
 from copies.shelf import name_of
-from joining import actions, admission, backups, hourly, own_settings, peers, places, steps
+from joining import (actions, admission, backups, cluster_file, hourly, own_settings, peers, places,
+                     steps)
 from joining.cluster_file import ClusterFile, Keys
 from joining.machine import Machine
 from joining.peers import Peer
@@ -131,6 +134,36 @@ class Rotating(unittest.TestCase):
             client.get.return_value = dict(answer, troubles=["?"] * troubles)
             with mock.patch.object(peers, "look_at_nodes", return_value=[]):
                 self.assertEqual(actions._why_not_rotate(FILE, found), why)
+
+    def join(self, slow: List[str], *words: str) -> bool:
+        """Runs the command on machine a, whose settings have changed. Returns whether it restarts
+        at once while the members in `slow` do not keep up."""
+        cluster = steps.first_map([A._replace(name="a"), B._replace(name="b"),
+                                   Peer("c", "", True, "c" * 16, "c")])
+        client, services = mock.Mock(), mock.Mock()
+        client.again.return_value.get.return_value = {
+            "may_stop": False, "stop_waits_for": slow, "why_not_stop": "It is slow.",
+            "nodes": [{"name": name, "takes_writes": True} for name in "abc"]}
+        services.machine.identity.return_value = services.machine.notes.member = A.replica
+        services.machine.notes.proxy_name = "a"
+        services.machine.write_settings.return_value = {"node": {}, "proxy": {}}
+        services.start.side_effect = services.check_alive.side_effect = InterruptedError
+        parser = argparse.ArgumentParser()
+        register(parser.add_subparsers())
+        with mock.patch.multiple(actions, Services=lambda: services, admit=lambda *_: cluster,
+                                 hang_up_with_reader=mock.DEFAULT, systemctl=mock.DEFAULT), \
+                mock.patch.object(cluster_file, "read"), mock.patch.object(steps, "renew"), \
+                mock.patch.object(peers, "client_for", return_value=client), \
+                self.assertRaises(InterruptedError):
+            actions.join(parser.parse_args(["join", *words]))
+        return services.start.called
+
+    def test_a_restart_waits_only_for_other_slow_members_that_are_not_accepted(self) -> None:
+        self.assertFalse(self.join(["b"]))
+        self.assertTrue(self.join(["a"]))
+        self.assertTrue(self.join(["a", "b"], "--accept-slow", "b"))
+        self.assertFalse(self.join(["b", "c"], "--accept-slow", "b"))
+        self.assertRaisesRegex(Failure, "is named d", self.join, ["b"], "--accept-slow", "d")
 
 
 class OwnFiles(unittest.TestCase):
