@@ -3,6 +3,7 @@
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -247,6 +248,18 @@ static void prepare_traffic(struct quo_proxy_ports ports)
     pthread_mutex_init(&traffic->lock, NULL);
 }
 
+/* By default, the C library gives memory back to the kernel once a few large buffers are free.
+ * Every page of the next large answer is then a page fault, which takes a quarter of a busy loop's
+ * time. The library raises these limits by itself, but only after it has freed a buffer of that
+ * size. */
+static void keep_freed_memory(void)
+{
+    const int bytes = 32 << 20;
+
+    (void)mallopt(M_MMAP_THRESHOLD, bytes);
+    (void)mallopt(M_TRIM_THRESHOLD, bytes);
+}
+
 int main(int argc, char **argv)
 {
     struct quo_program program = {.build = QUO_BUILD};
@@ -255,6 +268,7 @@ int main(int argc, char **argv)
     char host[320];
     int received;
 
+    keep_freed_memory();
     quo_proxy_parse_arguments(argc, argv, &program);
     if (!program.check)
         quo_program_block_signals(&signals);
