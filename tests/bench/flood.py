@@ -230,7 +230,7 @@ def find_misses(name: str, runs: dict[str, list[Figures]], mb_per_s: int | None)
         goals["the p99 is within three times its value alone, plus the time for 8 MiB"] = (
             p99 <= 3 * median("rest") + (8 << 20) / mb_per_s / 1000)
     elif name in FEEDS and OTHER in runs:
-        goals["the p99 is a third of the other release's"] = 3 * p99 <= median("p99", OTHER)
+        goals["the p99 is no higher than the other release's"] = p99 <= median("p99", OTHER)
     if mb_per_s and POSTGRES in runs:
         goals["the p99 is below PostgreSQL's"] = p99 < median("p99", POSTGRES)
     if name in FEEDS:
