@@ -140,6 +140,20 @@ class DefaultMemory(Crowd):
                    "no answer is refused")
 
 
+class SharedMemory(Crowd):
+    settings = "answers_max = 16; write_timeout = 600;"
+
+    def test_a_stalled_connection_leaves_room_for_several_answers_of_another(self):
+        stalled, other = (self.enterContext(http2.connect(self.proxy.http_port)) for _ in range(2))
+        for number in range(13):
+            stalled.sendall(http2.headers(2 * number + 1, "GET", "/v1/kv/feed/photo"))
+        self.wait_for("quo_http_queue_refused_total", 1)
+        self.client.put("thumbnail", PHOTO[:MIB // 7], EVERYWHERE)
+        for number in range(3):
+            other.sendall(http2.headers(2 * number + 1, "GET", "/v1/kv/feed/thumbnail"))
+        self.wait_for("quo_http_held_answer_bytes", 12 * MIB + 3 * (MIB // 7))
+
+
 class Memory(Crowd):
     settings = "answers_max = 4; bodies_max = 32; write_timeout = 600; request_timeout = 600;"
 

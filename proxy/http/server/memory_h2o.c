@@ -5,6 +5,8 @@
 
 /* A namespace must leave free this part of what its own bodies take. */
 #define SPARED_DIVISOR 16u
+/* A connection must leave free so many times the answers that it holds itself. */
+#define UNREAD_FACTOR 8u
 
 static void set_share(struct quo_http_memory *memory, struct quo_http_share *share, uint16_t flow,
                       uint64_t bytes)
@@ -71,7 +73,7 @@ void quo_memory_hold_answer(struct quo_http_exchange *exchange, uint16_t flow, u
 }
 
 /* A namespace's own answers count twice, so it always leaves room for others. Connections that
- * have left an answer unread are the first to get no more, and smaller answers are the last. A wait
+ * have left much unread are the first to get no more, and smaller answers are the last. A wait
  * gets a little more than a plain read, or new downloads would take all room that becomes free. */
 static bool has_room_for_answer(void *context, size_t bytes)
 {
@@ -80,9 +82,10 @@ static bool has_room_for_answer(void *context, size_t bytes)
 
     if (bytes <= QUO_HTTP_BODY_SMALL || exchange->operation.method == QUO_METHOD_HEAD)
         return true;
-    const uint32_t eighths = 6u + 2u * (exchange->connection->answers_held == 0) +
-                             2u * (bytes <= QUO_COST_SMALL_MAX) + exchange->takes_its_time;
-    return (answers->held + answers->held_by[exchange->admission.item.flow]) / 2 <
+    const uint32_t eighths = 8u + 2u * (bytes <= QUO_COST_SMALL_MAX) + exchange->takes_its_time;
+    const uint64_t spared =
+        QUO_MIN(UNREAD_FACTOR * exchange->connection->answers_held, answers->max / 4);
+    return (answers->held + answers->held_by[exchange->admission.item.flow]) / 2 + spared <
            answers->max * eighths / 8;
 }
 
