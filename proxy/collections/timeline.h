@@ -60,7 +60,9 @@ struct quo_page_entry {
     uint32_t value_len;
     struct quo_slice record; /* empty: too long to be shown in a page */
     uint64_t expires_ms;     /* UINT64_MAX: never */
-    bool needs_claim;        /* It has an operation, and was not restored. */
+    /* If only the request's `record_max` has kept the record out, this is its version. */
+    struct quo_version left_out;
+    bool needs_claim; /* It has an operation, and was not restored. */
 };
 
 struct quo_page_answer {

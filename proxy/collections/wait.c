@@ -25,29 +25,9 @@ struct page_wait {
     struct quo_page_request request;
     quo_page_news_fn *is_news;
     quo_page_fn *answer;
-    /* A check asks for so many entries, and compares their digest with that of the last page. */
-    uint32_t check_limit;
-    uint64_t digest;
+    uint32_t fitting; /* So many entries fitted into the last whole page. */
     uint8_t prefix[];
 };
-
-/* A collision would only delay news whose notification was lost as well. */
-static uint64_t digest_of_page(const struct quo_page_answer *page)
-{
-    uint64_t digest = page->count;
-
-    for (uint32_t i = 0; i < page->count; i++)
-        digest = digest * 31 + page->entries[i].id.version.hlc;
-    return digest;
-}
-
-static void on_timeline_page_checked(void *context, const struct quo_page_answer *page)
-{
-    struct page_wait *w = context;
-
-    quo_wait_end_check(&w->wait,
-                       page->verdict == QUO_VERDICT_FOUND && digest_of_page(page) == w->digest);
-}
 
 static void on_timeline_page_read(void *context, const struct quo_page_answer *page)
 {
@@ -58,11 +38,13 @@ static void on_timeline_page_read(void *context, const struct quo_page_answer *p
     for (uint32_t i = 0; has_seen && i < page->count; i++) {
         expires_ms = QUO_MIN(expires_ms, page->entries[i].expires_ms);
         w->wait.read_bytes += (uint32_t)page->entries[i].record.len;
+        w->wait.lacks_values |= !quo_version_is_none(page->entries[i].left_out);
     }
-    if (has_seen) {
-        w->digest = digest_of_page(page);
-        w->check_limit = quo_version_is_none(page->before) ? w->request.limit : page->count;
-    }
+    if (w->wait.record_max != UINT32_MAX)
+        w->wait.lacks_values |= w->fitting < w->request.limit;
+    else if (has_seen)
+        w->fitting =
+            page->count > 0 && !quo_version_is_none(page->before) ? page->count : w->request.limit;
     if (!quo_wait_end_or_reschedule(&w->wait, has_seen,
                                     has_seen && w->is_news(w->wait.context, page),
                                     quo_wait_ms_until_expiry(&w->wait, expires_ms)))
@@ -76,11 +58,12 @@ static enum quo_status read_timeline_page(struct quo_wait *wait, struct quo_begu
     struct page_wait *w = QUO_CONTAINER_OF(wait, struct page_wait, wait);
     struct quo_page_request request = w->request;
 
-    if (!wait->is_check)
-        return quo_service_page(wait->service, &request, on_timeline_page_read, w, &ret->job);
-    request.limit = w->check_limit;
-    request.record_max = QUO_INLINE_READ_MAX;
-    return quo_service_page(wait->service, &request, on_timeline_page_checked, w, &ret->job);
+    if (wait->record_max != UINT32_MAX) {
+        /* Without values more entries would fit, and the longer page would look like news. */
+        request.limit = w->fitting;
+        request.record_max = QUO_MAX(wait->record_max, QUO_INLINE_READ_MAX);
+    }
+    return quo_service_page(wait->service, &request, on_timeline_page_read, w, &ret->job);
 }
 
 enum quo_status quo_service_long_poll_timeline(struct quo_service *service,
@@ -96,6 +79,7 @@ enum quo_status quo_service_long_poll_timeline(struct quo_service *service,
     *w = (struct page_wait){
         .wait = {.read = read_timeline_page, .context = context, .service = service},
         .request = *request,
+        .fitting = request->limit,
         .is_news = is_news,
         .answer = answer};
     watch_collection(&w->wait, request->ns, QUO_COLLECTION_TIMELINE, &w->request.name, w->prefix);

@@ -21,17 +21,24 @@ bool quo_fetch_hides(const struct quo_fetch *fetch, const struct quo_query *quer
             quo_fetch_is_done(fetch, query));
 }
 
+struct quo_version quo_fetch_count_as_kept(struct quo_fetch *fetch, struct quo_slice bytes)
+{
+    struct quo_record record;
+
+    QUO_INVARIANT(quo_record_decode(bytes, &record) == QUO_OK);
+    fetch->kept = record.version;
+    fetch->kept_flags = record.flags;
+    fetch->kept_changed = record.changed;
+    return record.version;
+}
+
 void quo_fetch_keep(struct quo_fetch *fetch, const struct quo_query *query,
                     const struct quo_msg_reply *reply, struct quo_effects *effects)
 {
     if ((reply->flags & QUO_REPLY_VALUE) == 0 ||
         !quo_version_equal(reply->version, query->newest) || quo_fetch_is_done(fetch, query))
         return;
-    struct quo_record record;
-    QUO_INVARIANT(quo_record_decode(reply->record, &record) == QUO_OK);
-    fetch->kept = record.version;
-    fetch->kept_flags = record.flags;
-    fetch->kept_changed = record.changed;
+    (void)quo_fetch_count_as_kept(fetch, reply->record);
     quo_effects_add(effects, QUO_EFFECT_KEEP);
 }
 

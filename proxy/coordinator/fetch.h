@@ -27,6 +27,9 @@ bool quo_fetch_is_done(const struct quo_fetch *fetch, const struct quo_query *qu
 bool quo_fetch_hides(const struct quo_fetch *fetch, const struct quo_query *query,
                      struct quo_version eventual);
 
+/* Notes that the driver has this valid record, and returns its version. */
+struct quo_version quo_fetch_count_as_kept(struct quo_fetch *fetch, struct quo_slice bytes);
+
 /* Has the driver keep the record of a reply that quo_query_judge has passed, if it brings the bytes
  * of the newest version and they are not kept yet. */
 void quo_fetch_keep(struct quo_fetch *fetch, const struct quo_query *query,

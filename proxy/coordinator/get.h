@@ -66,6 +66,7 @@ struct quo_get_options {
     bool settle;        /* every promise above the newest record must be overcome */
     struct quo_freshness fresh; /* level session */
     struct quo_proofs proofs;   /* level bounded */
+    struct quo_slice known;     /* [R8] A record without its value; only quo_get_init reads it. */
     bool look_further;          /* once it has answered, if it is not strong */
     bool look_at_all;           /* likewise, at all replicas */
     /* Of one that goes on after it was a read-modify-write, as in quo_rmw_options: */
@@ -105,6 +106,7 @@ struct quo_get {
     bool widened; /* more were asked: everybody, for what the session has seen; Rs, for the bound */
 
     struct quo_fetch fetch;
+    struct quo_version known; /* [R8] It counts as kept, but its value is not at hand. */
 
     struct quo_tally held;    /* durable holders of the version, the write-back's acks among them */
     quo_members written_back; /* asked to store, by a write-back or a repair */
@@ -133,6 +135,8 @@ uint64_t quo_get_deadline(const struct quo_get *get);
 bool quo_get_finished(const struct quo_get *get);
 /* Whether it is answered and may yet want the key, and the record kept. */
 bool quo_get_listens(const struct quo_get *get);
+/* [R8] Returns whether the record that it has kept is the known one, which lacks its value. */
+bool quo_get_lacks_value(const struct quo_get *get);
 /* Members whose reply in the current round is awaited. */
 quo_members quo_get_waiting(const struct quo_get *get);
 

@@ -119,14 +119,44 @@ class Readers(Crowd):
         before = self.proxy.metric("quo_peer_bytes_in_total")
         links = [self.follow(target, 1)[0] for target in self.TARGETS]
         time.sleep(11)
-        # Each was read for its ETag, and when its wait began.
+        # Each was read for its ETag. The key was also read when its wait began.
         self.assertLess(self.proxy.metric("quo_peer_bytes_in_total") - before,
-                        2 * (MIB + 16 * 60000) + 300000)
+                        2 * MIB + 16 * 60000 + 300000)
         self.post([8])
         self.client.put("photo", PHOTO, EVERYWHERE)
         for status, body in map(read_answer, links):
             self.assertEqual(status, 200)
             self.assertGreater(len(body), 9 * 60000)
+
+    def wait_briefly(self, target, tag):
+        """Returns the answer, and the bytes that the proxy has received from its node meanwhile."""
+        before = self.proxy.metric("quo_peer_bytes_in_total")
+        answer = self.client.request("GET", f"{target}&wait=200ms", None, {"If-None-Match": tag})
+        return answer, self.proxy.metric("quo_peer_bytes_in_total") - before
+
+    def test_only_news_brings_values_from_the_nodes(self):
+        self.post(range(8))
+        for target in self.TARGETS:
+            with self.subTest(target):
+                whole = self.client.request("GET", target)
+                tag = whole.headers["ETag"]
+                for _ in range(2):  # The second time, the proxy knows the key's version.
+                    news = self.wait_briefly(target, '"old"')[0]
+                    self.assertEqual((news.status, news.headers["ETag"]), (200, tag))
+                    self.assertGreater(len(news.body), 8 * 60000)
+                same, received = self.wait_briefly(target, tag)
+                self.assertEqual((same.status, same.headers["ETag"]), (304, tag))
+                self.assertLess(received, 60000)
+
+    def test_a_page_that_its_size_cuts_short_is_read_once_for_each_wait(self):
+        for _ in range(160):
+            self.client.request("POST", f"/v1/timelines/feed/star?{EVERYWHERE}", PHOTO[:60000])
+        target = "/v1/timelines/feed/star?timeout=50s&limit=160"
+        page = self.client.request("GET", target)
+        self.assertIn("Link", page.headers)
+        same, received = self.wait_briefly(target, page.headers["ETag"])
+        self.assertEqual(same.status, 304)
+        self.assertLess(received, 2 * 60000 * len(json.loads(page.body)["entries"]))
 
 
 class DefaultMemory(Crowd):

@@ -206,6 +206,11 @@ static int64_t value_of(const struct claim *c)
             overclaims(c, "a counter that is no number");
         return number;
     }
+    if (c->response->is_known) {
+        if (!quo_version_equal(record->changed, c->op->expected))
+            overclaims(c, "news without its value");
+        return c->op->known_value;
+    }
     uint32_t value = sim_value_of(c->sim, record->value);
     if (value == 0)
         overclaims(c, "a value that nobody wrote");

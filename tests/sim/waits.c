@@ -21,8 +21,10 @@ void sim_wait_choose(struct sim *sim, struct sim_op *op)
         !sim_chance(&sim->rng, s->wait_permille))
         return;
     op->wait_ms = (uint32_t)sim_between(&sim->rng, 1, s->wait_max_ms);
-    if (known > 0 && sim_chance(&sim->rng, 900))
+    if (known > 0 && sim_chance(&sim->rng, 900)) {
         op->expected = sim->sights[key][(known - 1) % SIM_SIGHTS].version;
+        op->known_value = sim->sights[key][(known - 1) % SIM_SIGHTS].value;
+    }
 }
 
 uint64_t sim_wait_last_us(const struct sim_op *op)
@@ -69,8 +71,10 @@ static struct sim_op *start(struct sim *sim, uint32_t client, enum quo_history_t
     if (op == NULL)
         return NULL;
     op->wait_ms = known != NULL ? DEMAND_WAIT_MS : 0;
-    if (known != NULL)
+    if (known != NULL) {
         op->expected = known->seen.version;
+        op->known_value = known->seen.value;
+    }
     struct quo_ask ask = {.has_level = true,
                           .level = level,
                           .r = -1,

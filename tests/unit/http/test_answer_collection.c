@@ -148,11 +148,15 @@ static struct quo_slice record(const char *type, struct quo_slice value)
 TEST(a_page_shows_values_as_what_they_are)
 {
     const struct quo_page_entry entries[] = {
-        {id, 7, record("application/json; charset=utf-8", quo_slice_of("{\"a\":1}")), UINT64_MAX,
+        {id,
+         7,
+         record("application/json; charset=utf-8", quo_slice_of("{\"a\":1}")),
+         UINT64_MAX,
+         {0},
          false},
-        {id, 3, record("text/plain", quo_slice_of("a\"\n")), UINT64_MAX, false},
-        {id, 2, record("", quo_slice("\xff\0", 2)), UINT64_MAX, false},
-        {id, 65537, record("", quo_slice_of("as if it were so long")), 86400001, false},
+        {id, 3, record("text/plain", quo_slice_of("a\"\n")), UINT64_MAX, {0}, false},
+        {id, 2, record("", quo_slice("\xff\0", 2)), UINT64_MAX, {0}, false},
+        {id, 65537, record("", quo_slice_of("as if it were so long")), 86400001, {0}, false},
     };
     struct quo_page_answer page = {
         .verdict = QUO_VERDICT_FOUND,
@@ -196,12 +200,15 @@ TEST(a_page_shows_values_as_what_they_are)
 TEST(a_page_is_text_whatever_was_stored)
 {
     const struct quo_page_entry entries[] = {
-        {id, 1, record("a/b; name=caf\xe9", quo_slice_of("x")), UINT64_MAX, false},
-        {id, 5, record("application/json", quo_slice_of("\"\xc0\xaf\"")), UINT64_MAX, false},
-        {id, 4,
+        {id, 1, record("a/b; name=caf\xe9", quo_slice_of("x")), UINT64_MAX, {0}, false},
+        {id, 5, record("application/json", quo_slice_of("\"\xc0\xaf\"")), UINT64_MAX, {0}, false},
+        {id,
+         4,
          record("application/json", quo_slice_of("\xef\xbb\xbf"
                                                  "1")),
-         UINT64_MAX, false},
+         UINT64_MAX,
+         {0},
+         false},
     };
     const struct quo_page_answer page = {
         .verdict = QUO_VERDICT_FOUND, .entries = entries, .count = 3, .receipt = {.n = 3}};

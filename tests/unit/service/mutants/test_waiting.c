@@ -345,6 +345,7 @@ static void count_told(void *context, const struct quo_response *response)
 {
     (void)context;
     assert_int_equal(response->verdict, QUO_VERDICT_FOUND);
+    assert_false(response->is_known && is_news(context, response));
     told++;
 }
 
@@ -415,6 +416,88 @@ TEST(a_large_value_is_read_again_only_when_it_has_changed)
     follow_large_value(1);
     pass(3 * QUO_WAIT_READ_MS + 1000);
     assert_int_equal(w.values, 4);
+}
+
+TEST(neither_the_last_read_nor_the_next_wait_fetches_the_value_again)
+{
+    w.is_large = true;
+    w.held = 5;
+    for (int i = 0; i < 3; i++) {
+        wait_for_change(5, 1000);
+        pass(1200);
+        assert_int_equal(a.calls, 1);
+        assert_int_equal(a.response.receipt.version.hlc, 5);
+        assert_int_equal(a.response.receipt.level, QUO_LEVEL_STRONG);
+    }
+    assert_int_equal(w.values, 1);
+}
+
+TEST(a_client_that_is_behind_gets_the_value_although_the_loop_knows_its_version)
+{
+    follow_large_value(1);
+    wait_for_change(NOTHING, WAIT_MS);
+    pass(100);
+    assert_int_equal(a.value_len, 1 << 20);
+    quo_mutant_planted = QUO_MUTANT_NEWS_LACKS_VALUES;
+    wait_for_change(NOTHING, WAIT_MS);
+    pass(100);
+    assert_int_equal(a.calls, 1);
+    assert_int_equal(a.value_len, 0);
+}
+
+TEST(a_known_record_still_expires)
+{
+    struct quo_request request = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
+    const struct quo_record bare = {
+        .flags = QUO_RECORD_BLIND | QUO_RECORD_EXPIRES, .version = {5, 9}, .ttl_ms = 1};
+    uint8_t bytes[64];
+
+    quo_record_encode(&bare, bytes);
+    request.known = quo_slice(bytes, quo_record_size(&bare));
+    w.is_large = true;
+    w.held = 5;
+    fake_submit(&f, &request, &a);
+    pass(0);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_ABSENT);
+    assert_int_equal(w.values, 0);
+}
+
+/* Only the replica that is asked first has the known version, so the read must pass it on. */
+static void expect_value_to_be_passed_on(enum quo_level level)
+{
+    struct quo_request request = fake_request(&f, QUO_REQUEST_GET, "key", level);
+    const struct quo_record bare = {.flags = QUO_RECORD_BLIND, .version = {5, 9}};
+    uint8_t bytes[64];
+    struct quo_msg_query query;
+    struct quo_msg_store store;
+    struct quo_record stored;
+
+    quo_record_encode(&bare, bytes);
+    request.known = quo_slice(bytes, quo_record_size(&bare));
+    fake_submit(&f, &request, &a);
+    const uint64_t holder = f.frames[f.first].peer;
+    while (f.first < f.count && f.frames[f.first].type == QUO_MESSAGE_QUERY) {
+        const struct fake_frame frame = fake_next(&f, QUO_MESSAGE_QUERY);
+
+        assert_int_equal(quo_msg_query_decode(quo_slice(frame.body, frame.body_len), &query),
+                         QUO_OK);
+        fake_reply_query(&f, &frame, frame.peer == holder ? 5 : 0,
+                         query.value_max == UINT32_MAX ? "whole" : NULL);
+    }
+    const struct fake_frame frame = fake_next(&f, QUO_MESSAGE_STORE);
+    assert_int_equal(quo_msg_store_decode(quo_slice(frame.body, frame.body_len), &store), QUO_OK);
+    assert_int_equal(quo_record_decode(store.record, &stored), QUO_OK);
+    assert_true(quo_slice_equal(stored.value, quo_slice_of("whole")));
+}
+
+TEST(a_write_back_fetches_the_value_of_a_known_record)
+{
+    expect_value_to_be_passed_on(QUO_LEVEL_STRONG);
+}
+
+TEST(a_repair_fetches_the_value_of_a_known_record)
+{
+    expect_value_to_be_passed_on(QUO_LEVEL_QUORUM);
 }
 
 static bool has_room(void *context, size_t bytes)
