@@ -94,6 +94,14 @@ class Import(unittest.TestCase):
             self.assertIn("is empty", run_command(self.cluster.proxies[0], "import", "default",
                                                   path, status=status).stderr)
 
+    def test_a_failed_export_is_refused(self) -> None:
+        failed = run_command(self.cluster.proxies[0], "export", "unknown", status=2,
+                             text=False).stdout
+        for from_pipe in False, True:
+            self.assertIn("the export has failed", self.take(failed, status=1, from_pipe=from_pipe))
+        self.take(GOOD + b"\n" + failed, "unused", status=1)
+        self.assertEqual(self.export("unused"), b"")
+
     def test_a_doubtful_file_is_refused_with_the_option_that_settles_it(self) -> None:
         item = b'{"Item":{"a":{"S":"%s"},"b":{"S":"%s"}}}\n'
         keys = "--key-column a --key-column b"

@@ -223,8 +223,9 @@ class Copies(SnapshotTest):
         self.assertTrue(is_one_moment)
         self.assertIn("attempt 1 of 5 has lost its snapshot", said)
         first.clear()
-        self.assertIn("the export is incomplete",
-                      self.command("export", "bank", port=self.relay(lose)))
+        said = self.command("export", "bank", port=self.relay(lose))
+        self.assertIn("the export is incomplete", said)
+        self.assertIn('{"op":"export-failed"}\n', said)
 
     def test_an_earlier_release_has_none(self):
         said, is_one_moment = self.back_up(lambda target: target.replace("snapshots", "nothing"))

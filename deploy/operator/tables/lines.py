@@ -25,6 +25,7 @@ SAVE = 'save its table as "CSV UTF-8", and import that file'
 OTHERS = {b"\x1f\x8b": ("compressed with gzip", UNPACK), b"\xff\xfe": ("UTF-16, not UTF-8", RECODE),
           b"\xfe\xff": ("UTF-16, not UTF-8", RECODE), b"PK": ("a workbook, not text", SAVE),
           b"\xd0\xcf": ("a workbook, not text", SAVE)}
+FAILED_EXPORT = {"op": "export-failed"}  # Earlier releases refuse this line too.
 
 
 class Item(Dict[str, Any]):
@@ -84,6 +85,10 @@ def _read_line(line: bytes) -> Item:
         why = error.msg if isinstance(error, json.JSONDecodeError) else "it is not UTF-8"
         raise ValueError(f"it is not JSON ({why}), and a write was expected such as\n  "
                          + EXAMPLE) from None
+    if document == FAILED_EXPORT:
+        raise ValueError("it says that the export has failed, so records may be missing\n"
+                         "  What to do: export again. To import only what there is, delete this "
+                         "line.")
     if not isinstance(document, dict) or str(document.get("op")) not in WRITES:
         raise ValueError("a write was expected as POST /v1/batch takes it, such as\n  " + EXAMPLE)
     for name in TEXTS:
