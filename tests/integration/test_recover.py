@@ -3,11 +3,12 @@
 """Two of three nodes are gone for good, with their disks: the cluster goes on from the third."""
 import json
 import os
+import re
 import shutil
 import unittest
 
 from cluster import PATIENCE, Cluster, wait_until
-from operations.command import begin_command
+from operations.command import begin_command, run_command
 
 KEYS = 50
 
@@ -91,6 +92,40 @@ class Recover(unittest.TestCase):
         wait_until(lambda: 'event=map.taken from="node-1"' in lost[0].log(), 30, "it learns")
         self.assertEqual(client.get("new", "level=all&timeout=5s").body, b"1")
         lost[0].kill()
+
+    def test_the_status_tells_which_namespaces_have_lost_what_a_backup_has(self):
+        def back_up():
+            run_command(proxy, "backup", self.cluster.folder / "backups", "--keep=1d",
+                        "--max-age=3h", status=0)
+
+        client, proxy, survivor = self.cluster.client(), self.cluster.proxies[0], \
+            self.cluster.nodes[0]
+        for namespace in "bank", "cache":
+            for key in "changed", "deleted":
+                client.put(key, b"old", "level=all", namespace=namespace)
+        back_up()
+        survivor.kill()
+        client.put("added", b"lost", "level=quorum")
+        client.put("changed", b"lost", "level=quorum", namespace="cache")
+        back_up()
+        for node in self.cluster.nodes[1:]:
+            node.kill()
+        del self.cluster.nodes[1:]
+        survivor.start(wait=False)
+        wait_until(lambda: self.silent() == ["node-2", "node-3"], 30, "their silence is seen")
+        self.output(self.operate("recover", "--accept-loss", "--yes", *(
+            f"{node.name}=127.0.0.1:{node.port}"
+            for node in map(self.cluster.start_waiting_node, (4, 5)))), 0)
+        # These differences are the work of clients.
+        client.put("changed", b"new", "level=all&timeout=20s", namespace="bank")
+        client.delete("deleted", "level=all&timeout=20s", namespace="bank")
+        for _ in range(2):
+            back_up()
+            proxy.terminate()  # A new process has no earlier report to show.
+            proxy.start()
+            alarm = wait_until(lambda: re.search(r"((\w+, )*\w+) may lack data", run_command(
+                proxy, "status").stdout), 30, "the status fails")
+            self.assertEqual(alarm[1], "cache, default")
 
     def read(self, client, number, namespace):
         got = client.get(f"key-{number}", "level=all&timeout=5s", namespace=namespace)

@@ -1,13 +1,15 @@
 """Sends many requests as the lines of one batch."""
 import http.client
 import json
+import re
 import urllib.parse
 from concurrent.futures import Future
 from typing import Dict, List, Optional, Tuple
 
 from cluster.client import Client, Refused, until_refused
 from cluster.connections import Connections
-from cluster.wire import Document
+from cluster.wire import Document, dump, text_or_base64
+from copies.history import time_of_etag
 from tables.lines import key_of
 
 NDJSON = {"Content-Type": "application/x-ndjson"}
@@ -50,6 +52,22 @@ def take_answer(client: Client, line: Document, answer: Document) -> Optional[Do
     if refused.kind != "key-not-found" or line["op"] not in ("get", *PATHS):
         raise refused
     return None
+
+
+def read_write_times(connections: Connections, namespace: str, keys: List[bytes]) -> List[float]:
+    """Returns when each key was last written or deleted, or 0 if the cluster has no trace of it.
+    Only the receipt of a read tells the time of a delete."""
+    lines = [dump({"op": "get", "ns": namespace, "level": "quorum", "timeout": "20s",
+                   **text_or_base64(key, "key", "key-base64")}).encode() for key in keys]
+
+    def read(client: Client) -> List[float]:
+        times = []
+        for answer in parse_all(post_lines(client, lines)[:-1]):
+            take_answer(client, {"op": "get"}, answer)
+            version = re.search("version=(.*)", answer.get("consistency-receipt", ""))
+            times.append(time_of_etag(answer.get("etag") or (version[1] if version else "")))
+        return times
+    return connections.call(read)
 
 
 def submit_reads(connections: Connections, lines: List[bytes]) \

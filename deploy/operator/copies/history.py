@@ -5,7 +5,8 @@ knows them, whichever release wrote it, and no right beyond reading is needed to
 
 In a directory of backups, each namespace's entry names its `history` (losses.py). Releases up to
 0.4.1 wrote none, and only counted the whole cluster's `losses`. Later entries list the full copies
-by those releases that their history `continues`.
+by those releases that their history `continues`. All entries of a history that began with a certain
+loss have `follows_loss`.
 """
 import base64
 import os

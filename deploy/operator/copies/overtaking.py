@@ -15,7 +15,6 @@ records that it is about to write.
 import contextlib
 import json
 import math
-import re
 import sqlite3
 import threading
 import time
@@ -25,8 +24,8 @@ from typing import Callable, Collection, Dict, Iterable, Iterator, List, Optiona
 
 from cluster.client import Client, Failure, Misuse, until_refused
 from cluster.connections import Connections
-from cluster.wire import LOST, NO_FEED, Document, dump, moment, now, text_or_base64
-from copies.batches import find, post_lines
+from cluster.wire import LOST, NO_FEED, Document, moment, now
+from copies.batches import find, read_write_times
 from copies.fence import Fence
 from copies.history import read_cursors, read_time, time_of_etag
 from copies.increments import ChangeReader, read_pages, subject_of
@@ -286,19 +285,9 @@ class Lookout:
             raise spared
 
     def _keep_new(self, subjects: Iterable[Subject]) -> Iterator[Subject]:
-        """Leaves out the keys that were deleted before the start. The feed gives no time for a
-        delete, but the receipt of a read does."""
-        for subject in subjects:
-            if subject.kind == KEY:
-                line = dump({"op": "get", "ns": self._name, "level": "quorum", "timeout": "20s",
-                             **text_or_base64(subject.name, "key", "key-base64")}).encode()
-                answer = json.loads(self._connections.call(
-                    lambda client: post_lines(client, [line]))[0])
-                version = re.search("version=(.*)", answer.get("consistency-receipt", ""))
-                if answer["status"] == 404 and \
-                        not (version and time_of_etag(version[1]) >= self._start):
-                    continue
-            yield subject
+        """Leaves out the keys that were deleted before the start, which the feed does not tell."""
+        return (one for one in subjects if one.kind != KEY or
+                read_write_times(self._connections, self._name, [one.name])[0] >= self._start)
 
     def require_restored(self, items: List[Item]) -> None:
         """Raises Overtaken unless the lines' records already are as the lines would make them."""

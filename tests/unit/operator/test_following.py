@@ -93,6 +93,7 @@ class Chains(FeedTest):
         self.assertRaises(Refused, settle, page(NEXT), FORBIDDEN)
 
     @mock.patch("copies.losses.Contents", mock.Mock())
+    @mock.patch("copies.losses.has_gone_back", lambda *_: False)
     @mock.patch("copies.losses.find_differences", lambda *_: [(Subject(KEY, b"a"), 0)])
     def test_a_missing_record_is_a_loss_unless_the_feed_or_running_nodes_explain_it(self):
         def backup(position):
