@@ -37,9 +37,10 @@ FROZEN_SECONDS = 0.5  # It is a pause if the process has not run for this long.
 # So is this long without a request, however slow the line. After so long a freeze, a restore goes
 # on only if the feed can tell what was written.
 LONG_SECONDS = 5.0
-READ_SECONDS = 2.0  # Without a pause, reading the feed is given up after this time.
-LOOK_SECONDS = 0.25  # A look is good for this long, unless the cluster is far away.
-LOOK_SHARE = 0.1  # Looks, and reading the feed without a pause, may each take this share of time.
+READ_SECONDS = 1.0  # Without a pause, reading the feed is given up after this time.
+# Without a pause, the feed may take this share of the time, on average over so many seconds.
+READ_SHARE, AVERAGE_SECONDS = 0.05, 10.0
+LOOKS_PER_WINDOW = 4
 SAMPLES = 5  # Beside clients, this many keys are read before another restore is assumed.
 SOMEBODY_ELSE = "somebody else has written {} of {} meanwhile"
 
@@ -125,7 +126,7 @@ class Lookout:
         self.spared = Index(database)
         self._lock, self._why_overtaken = threading.Lock(), ""
         self._first_check = self._seen = self._next_look = self._next_read = 0.0
-        self._round_trip = self._stalled_at = math.inf
+        self._stalled_at = math.inf
         self._position = self._find_position()
         self._start = read_time(self._position)
 
@@ -185,7 +186,8 @@ class Lookout:
             self._written.add(map(subject_of, takewhile(
                 lambda _: clock() < began + READ_SECONDS, self._read_changes(is_needed=False))))
             is_whole = clock() < began + READ_SECONDS
-        self._next_read = began + (clock() - began) / LOOK_SHARE
+        self._next_read = max(self._next_read, began - AVERAGE_SECONDS) + \
+            (clock() - began) / READ_SHARE
         return is_whole
 
     # Requests
@@ -233,9 +235,8 @@ class Lookout:
         # A position has milliseconds, unlike the fence's clock, but a node's clock may be wrong.
         self._seen = min(max(read_time(position), began), fence.now() + 1) if position else \
             began + 1
-        self._round_trip = min(self._round_trip, took)
-        self._next_look = fence.now() + max(LOOK_SECONDS,
-                                            (self._round_trip if position else took) / LOOK_SHARE)
+        self._next_look = fence.now() + max(fence.window / LOOKS_PER_WINDOW,
+                                            0 if position else took / READ_SHARE)
 
     def _refuse_rival(self, client: Client, items: List[Item], seconds: float) -> None:
         *others, last = items[-SAMPLES if self._expects_clients else -1:]
