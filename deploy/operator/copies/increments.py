@@ -7,6 +7,9 @@ batch is decided. So each backup keeps its tail, and the next one reads those ke
 
 That holds only from a position at which all nodes agreed. Until a namespace has one, its entry in
 the manifest has a `stage`, and each backup copies it in full.
+
+A namespace is also copied in full if its chain is damaged, if the feed no longer knows its changes,
+or if so many nodes have left that it might hide a loss (history.py).
 """
 import datetime
 import json

@@ -1,4 +1,7 @@
-"""Compares a namespace's settings with those of its original, and restores them."""
+"""Compares a namespace's settings with those of its original, and restores them.
+
+The commands that add a namespace omit its quota, because the data may exceed it.
+"""
 import contextlib
 from typing import Dict, List
 

@@ -1,4 +1,8 @@
-"""Copies namespaces as of one snapshot, for a backup or a round of the mirror."""
+"""Copies namespaces as of one snapshot, for a backup or a round of the mirror.
+
+If a node of the snapshot fails, a backup takes another (drafts.py). An export cannot take back what
+it has printed, so it fails. Both wait up to a minute for a quorum.
+"""
 import contextlib
 import secrets
 import sys

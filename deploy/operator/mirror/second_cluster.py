@@ -1,4 +1,8 @@
-"""The mirror's work in the second cluster: checking it against the ledger, and writing a round."""
+"""The mirror's work in the second cluster: checking it against the ledger, and writing a round.
+
+A namespace that the second cluster has lost completely is filled again. The mirror never adds,
+changes or removes a namespace, so one that the first cluster no longer has stays in the copy.
+"""
 import argparse
 import os
 import pathlib

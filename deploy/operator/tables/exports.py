@@ -1,4 +1,8 @@
-"""Reads what etcd, Consul and DynamoDB export as JSON, and turns each record into a write."""
+"""Reads what etcd, Consul and DynamoDB export as JSON, and turns each record into a write.
+
+An export is incomplete if it announces more pages or records than it has, or if etcd has left out
+all values. etcd's leases and Consul's flags are left out, with a warning.
+"""
 import decimal
 import io
 import re

@@ -2,6 +2,10 @@
 
 The file's format is detected if only one reading makes sense. Otherwise the user has to name it,
 because a wrong guess would write keys that nobody meant.
+
+Titles, empty rows and empty columns are skipped. A first row that looks like values, such as
+numbers or UUIDs, is refused as a header. A cell keeps its text, without the spaces around it; in a
+column of numbers it keeps its digits, and becomes null if it is empty.
 """
 import csv
 import decimal
