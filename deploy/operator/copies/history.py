@@ -16,6 +16,7 @@ from typing import Dict, Optional, Set, Tuple
 from cluster.client import Client, Refused
 from cluster.wire import Document
 
+SKEW_SECONDS = 5.0  # replicas accept versions that are this far ahead of their clocks
 SLOW_WRITE_SECONDS = 60
 SEAT = (1).to_bytes(10, "big")  # this cursor marks the seat of a replaced node
 

@@ -19,8 +19,7 @@ from copies.archive import Archive, Damaged
 from copies.batches import read_write_times
 from copies.contents import Contents
 from copies.differing import find_differences
-from copies.fence import SKEW_SECONDS
-from copies.history import (has_moved, has_started_over, have_kept_running, is_repeat,
+from copies.history import (SKEW_SECONDS, has_moved, has_started_over, have_kept_running, is_repeat,
                             may_hide_loss, read_time)
 from copies.increments import FOLLOW_SECONDS, read_pages, subject_of
 from copies.index import KEY, Index

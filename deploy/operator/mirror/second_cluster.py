@@ -16,7 +16,8 @@ from cluster.connections import Connections, connect, read_clock
 from cluster.namespaces import list_namespaces
 from cluster.wire import LOST, NO_FEED, Document, format_seconds
 from copies.archive import Archive, NewArchive
-from copies.fence import SKEW_SECONDS, Fence
+from copies.fence import Fence
+from copies.history import SKEW_SECONDS
 from copies.fitting import check_fit, refuse_for_quota
 from copies.history import may_hide_loss
 from copies.increments import ChangeReader, read_pages, read_tail
