@@ -18,13 +18,13 @@ DEPLOY = pathlib.Path(__file__).resolve().parents[2] / "deploy"
 sys.path.insert(0, str(DEPLOY / "operator"))
 from cluster.namespaces import list_namespaces  # noqa: E402
 from commands import backup  # noqa: E402
-from copies import taking  # noqa: E402
-from copies.archive import Archive  # noqa: E402
+from copies.backup import taking  # noqa: E402
+from copies.directory.archive import Archive  # noqa: E402
 from cluster.client import Client, Failure  # noqa: E402
 from cluster.connections import connect  # noqa: E402
-from copies.contents import Contents  # noqa: E402
-from copies.index import content, subjects_of, temporary_database  # noqa: E402
-from copies.records import Reader  # noqa: E402
+from copies.backup.contents import Contents  # noqa: E402
+from copies.backup.records import Reader  # noqa: E402
+from copies.directory.index import content, subjects_of, temporary_database  # noqa: E402
 
 PAUSE_SECONDS = 1
 State = dict[Any, Any]

@@ -29,7 +29,7 @@ TAKER = {"name": "node-4", "gets": 8, "gives": 0, "holds": 4, "leaves": False}
 # A proxy's date, asked for by a machine whose clock says 1000 before the answer and 1005 after it.
 CLOCKS = """
 import email.utils, sys, time, types
-from copies import taking
+from copies.backup import taking
 clock = iter((1000, 1005))
 time.time = lambda: next(clock)
 date = email.utils.formatdate(int(sys.argv[1]))

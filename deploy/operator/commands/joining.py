@@ -5,7 +5,7 @@ import pathlib
 import re
 import ssl
 
-from copies.rclone import read_destination
+from copies.destination.rclone import read_destination
 
 
 def _host(text: str) -> str:

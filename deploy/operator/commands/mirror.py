@@ -11,13 +11,13 @@ from cluster.client import Client, Failure, Misuse
 from cluster.connections import Connections, connect
 from cluster.namespaces import add_choice, list_namespaces
 from cluster.wire import now, parse_moment
-from copies import gauges
-from copies.archive import Damaged
-from copies.files import explain
-from copies.increments import ChainBroken
-from copies.settings import tell_settings
-from copies.taking import tell, warn_of_clocks
-from copies.verdict import Evidence, Finding, conclude
+from copies.backup import gauges
+from copies.backup.increments import ChainBroken
+from copies.backup.taking import tell, warn_of_clocks
+from copies.directory.archive import Damaged
+from copies.directory.files import explain
+from copies.restore.settings import tell_settings
+from copies.restore.verdict import Evidence, Finding, conclude
 from mirror import second_cluster
 from mirror.folder import MirrorFolder, check_target
 from mirror.ledger import State

@@ -14,18 +14,18 @@ from cluster.client import Client, Failure, Misuse
 from cluster.connections import Connections, connect
 from cluster.namespaces import add_choice, choose, find_cluster, list_namespaces
 from cluster.wire import Document
-from copies.archive import Chain
-from copies.choosing import Choice, add_before, open_backups, tell_origin
-from copies.contents import Contents
-from copies.differing import find_differences
-from copies.history import find_replicas, is_repeat
-from copies.increments import ChainBroken, Tracker, read_tail
-from copies.index import Index, Subject, temporary_database
-from copies.listing import list_backups
-from copies.rclone import is_remote
-from copies.records import Reader
-from copies.taking import counted, one_moment, tell, with_attempts
-from copies.verdict import Evidence, Finding, conclude, judge_entries
+from copies.backup.contents import Contents
+from copies.backup.increments import ChainBroken, Tracker, read_tail
+from copies.backup.records import Reader
+from copies.backup.taking import counted, one_moment, tell, with_attempts
+from copies.destination.rclone import is_remote
+from copies.directory.archive import Chain
+from copies.directory.differing import find_differences
+from copies.directory.history import find_replicas, is_repeat
+from copies.directory.index import Index, Subject, temporary_database
+from copies.restore.choosing import Choice, add_before, open_backups, tell_origin
+from copies.restore.listing import list_backups
+from copies.restore.verdict import Evidence, Finding, conclude, judge_entries
 from mirror import second_cluster
 from mirror.folder import check_source, check_target, is_mirror
 from mirror.ledger import FILE, Ledger

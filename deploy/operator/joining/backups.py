@@ -9,9 +9,9 @@ from http.client import HTTPException
 from typing import Dict
 
 from cluster.client import Failure
-from copies.files import replace_file
-from copies.rclone import CONFIG, Remote
-from copies.reporting import send_report
+from copies.backup.reporting import send_report
+from copies.destination.rclone import CONFIG, Remote
+from copies.directory.files import replace_file
 from joining import peers
 from joining.cluster_file import ClusterFile
 from joining.machine import Machine, read_text

@@ -3,7 +3,7 @@ import argparse
 import re
 
 from cluster.client import Misuse
-from copies.rclone import Remote
+from copies.destination.rclone import Remote
 from joining.cluster_file import ClusterFile
 from terminal.progress import warn
 

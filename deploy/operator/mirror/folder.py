@@ -20,10 +20,10 @@ import shutil
 from typing import Any, Dict, Optional
 
 from cluster.client import Misuse
-from copies.archive import MANIFEST, Archive
-from copies.files import Claim, make_folder, replace_file, sync_folder
-from copies.increments import read_tail
-from copies.verdict import Evidence, Finding
+from copies.backup.increments import read_tail
+from copies.directory.archive import MANIFEST, Archive
+from copies.directory.files import Claim, make_folder, replace_file, sync_folder
+from copies.restore.verdict import Evidence, Finding
 from mirror import ledger
 
 TARGET = "to-" + 16 * "[0-9a-f]"

@@ -16,8 +16,8 @@ from typing import Any, Dict, Iterable, Iterator, Optional, Tuple
 
 from cluster.client import Failure
 from cluster.wire import Document
-from copies.fitting import stored_size
-from copies.index import CACHE_KIB, COUNTER, KINDS, Subject, content, subjects_of
+from copies.directory.index import CACHE_KIB, COUNTER, KINDS, Subject, content, subjects_of
+from copies.restore.fitting import stored_size
 
 FILE = "ledger.db"
 SUBJECT = "ns, kind, name, member"

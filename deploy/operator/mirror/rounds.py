@@ -16,11 +16,11 @@ from cluster.client import Failure, Misuse
 from cluster.connections import Connections, SnapshotLost
 from cluster.namespaces import choose, list_namespaces
 from cluster.wire import Document
-from copies.archive import Archive, Damaged, NewArchive
-from copies.fitting import check_quota
-from copies.increments import BRIEF_SECONDS, OPEN, ChainBroken, Tracker, settle_all
-from copies.index import Index, temporary_database
-from copies.taking import check_rights, copy_all, describe, with_attempts
+from copies.backup.increments import BRIEF_SECONDS, OPEN, ChainBroken, Tracker, settle_all
+from copies.backup.taking import check_rights, copy_all, describe, with_attempts
+from copies.directory.archive import Archive, Damaged, NewArchive
+from copies.directory.index import Index, temporary_database
+from copies.restore.fitting import check_quota
 from mirror.folder import MirrorFolder, check_source, describe_round
 from mirror.second_cluster import SecondCluster, find_expiry_limit
 from terminal.progress import Progress

@@ -15,18 +15,18 @@ from cluster.client import Client, Failure, Misuse, until_refused
 from cluster.connections import Connections, connect, read_clock
 from cluster.namespaces import list_namespaces
 from cluster.wire import LOST, NO_FEED, Document, format_seconds
-from copies.archive import Archive, NewArchive
-from copies.fence import Fence
-from copies.history import SKEW_SECONDS
-from copies.fitting import check_fit, refuse_for_quota
-from copies.history import may_hide_loss
-from copies.increments import ChangeReader, read_pages, read_tail
-from copies.index import deletion, select
-from copies.present import Present, read_missing
-from copies.records import Reader
-from copies.sending import Sender
-from copies.shelf import name_of
-from copies.taking import copy_all, with_attempts
+from copies.backup.increments import ChangeReader, read_pages, read_tail
+from copies.backup.records import Reader
+from copies.backup.taking import copy_all, with_attempts
+from copies.directory.archive import Archive, NewArchive
+from copies.directory.history import SKEW_SECONDS
+from copies.directory.history import may_hide_loss
+from copies.directory.index import deletion, select
+from copies.directory.shelf import name_of
+from copies.restore.fence import Fence
+from copies.restore.fitting import check_fit, refuse_for_quota
+from copies.restore.present import Present, read_missing
+from copies.restore.sending import Sender
 from mirror.ledger import Ledger
 from terminal.progress import Progress, warn
 

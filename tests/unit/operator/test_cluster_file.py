@@ -9,7 +9,7 @@ from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
 from cluster.client import Failure
-from copies.rclone import Remote, read_destination
+from copies.destination.rclone import Remote, read_destination
 from joining import cluster_file
 from joining.certificates import Authority
 from joining.cluster_file import ClusterFile, Keys

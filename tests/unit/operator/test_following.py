@@ -9,9 +9,9 @@ from unittest import mock
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
 from cluster.client import Failure, Refused
-from copies.increments import OPEN, SETTLED, SETTLING, ChainBroken, Tracker, settle_all
-from copies.index import KEY, Index, Subject, temporary_database
-from copies.losses import find_loss
+from copies.backup.increments import OPEN, SETTLED, SETTLING, ChainBroken, Tracker, settle_all
+from copies.backup.losses import find_loss
+from copies.directory.index import KEY, Index, Subject, temporary_database
 from mirror.ledger import State
 from mirror.rounds import PATIENCE, RETRY_FACTOR, Changed, Damaged, Misuse, Rounds
 from mirror.second_cluster import SecondCluster
@@ -33,9 +33,9 @@ class FeedTest(unittest.TestCase):
     """Each answer takes a second."""
 
     def setUp(self):
-        self.now, self.warn = 0, self.enterContext(mock.patch("copies.increments.warn"))
+        self.now, self.warn = 0, self.enterContext(mock.patch("copies.backup.increments.warn"))
         self.enterContext(mock.patch("time.monotonic", lambda: self.now))
-        self.enterContext(mock.patch("copies.increments.check_descent"))
+        self.enterContext(mock.patch("copies.backup.increments.check_descent"))
 
     def connect(self, *answers):
         def call(step, _):
@@ -92,9 +92,9 @@ class Chains(FeedTest):
         self.assertRaises(Refused, settle, FORBIDDEN)
         self.assertRaises(Refused, settle, page(NEXT), FORBIDDEN)
 
-    @mock.patch("copies.losses.Contents", mock.Mock())
-    @mock.patch("copies.losses.has_gone_back", lambda *_: False)
-    @mock.patch("copies.losses.find_differences", lambda *_: [(Subject(KEY, b"a"), 0)])
+    @mock.patch("copies.backup.losses.Contents", mock.Mock())
+    @mock.patch("copies.backup.losses.has_gone_back", lambda *_: False)
+    @mock.patch("copies.backup.losses.find_differences", lambda *_: [(Subject(KEY, b"a"), 0)])
     def test_a_missing_record_is_a_loss_unless_the_feed_or_running_nodes_explain_it(self):
         def backup(position):
             return mock.MagicMock(entries={"n": {"position": position}}, is_empty=lambda _: False,

@@ -13,7 +13,7 @@ from unittest import mock
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
 from cluster.client import Failure
 from commands.joining import register
-from copies.shelf import name_of
+from copies.directory.shelf import name_of
 from joining import (actions, admission, backups, cluster_file, hourly, own_settings, peers, places,
                      steps)
 from joining.cluster_file import ClusterFile, Keys

@@ -12,10 +12,10 @@ from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
-from copies import ranges
+from copies.backup import ranges
 from cluster.connections import Connections
 from tables.lines import read_lines
-from copies.present import Present, find_other_keys
+from copies.restore.present import Present, find_other_keys
 from terminal.progress import Progress
 
 
@@ -60,7 +60,7 @@ class Proxy:
 
 
 class Reading(unittest.TestCase):
-    @mock.patch("copies.ranges.HELD_MAX", 150)
+    @mock.patch("copies.backup.ranges.HELD_MAX", 150)
     def test_each_key_comes_once_and_in_its_place(self):
         for seed, partitions in enumerate((1, 2, 16, 64, 64)):
             proxy, shares = Proxy(seed, partitions), []

@@ -1,0 +1,280 @@
+"""Reads everything in a namespace, as lines that POST /v1/batch takes.
+
+Keys come first, as ranges.py reads them or in the order of their bytes; in kind crdt then
+timelines, sets and counters, by name. The entries of a timeline come oldest first, each under an
+Idempotency-Key made of its id, so that it is appended once however often the line is sent.
+"""
+import base64
+import datetime
+import hashlib
+import secrets
+import tempfile
+import urllib.parse
+from collections import deque
+from concurrent.futures import Future
+from functools import partial
+from itertools import chain, islice
+from typing import (IO, Callable, Container, Deque, Dict, Iterable, Iterator, Optional, Tuple,
+                    TypeVar, Union)
+
+from cluster.client import Client, Failure, until_refused
+from cluster.connections import Connections
+from cluster.wire import Document, dump, moment, now, read_header, text_or_base64
+from copies.backup.batches import find, submit_reads
+from copies.backup.ranges import Piece, Source, read_ranges
+
+PAGE_BYTES = 4 << 20
+PAGE_VALUE = 64 << 10  # a page does not include values that are longer than this
+# Nodes look into all partitions for each page in the order of keys. Values longer than this would
+# make for many short pages, and are cheaper to read one by one.
+ALONE = 8 << 10
+AHEAD_BYTES, AHEAD_ITEMS = 64 << 20, 256
+# The limit in bytes assumes that every value is as long as it can be.
+BATCH_LINES, BATCH_BYTES, BATCHES_AHEAD = 256, 32 << 20, 4
+FIRST_ENTRIES = 16  # a batch has this many entries of each timeline
+SPOOL_BYTES, PIECE_BYTES = 8 << 20, 1 << 20
+ELEMENTS_MAX = 256  # a batch line holds at most this many elements of a set
+ANY_TYPE = "application/octet-stream"
+
+# This is a line, or the future of a request that fetches it, with its size. A record that has been
+# deleted meanwhile may have an empty line.
+Coming = Tuple[int, Union[bytes, "Future[bytes]"]]
+T = TypeVar("T")
+
+
+def read_ahead(items: Iterable[Tuple[int, T]]) -> Iterator[T]:
+    """Takes items before they are needed, so that their requests run side by side. Each comes with
+    its size, which limits how far that goes."""
+    waiting: Deque[Tuple[int, T]] = deque()
+    held = 0
+    for item in items:
+        waiting.append(item)
+        held += item[0]
+        while held > AHEAD_BYTES or len(waiting) > AHEAD_ITEMS:
+            held -= waiting[0][0]
+            yield waiting.popleft()[1]
+    yield from (item for _, item in waiting)
+
+
+def in_order(lines: Iterable[Coming]) -> Iterator[bytes]:
+    return filter(None, (one if isinstance(one, bytes) else one.result()
+                         for one in read_ahead(lines)))
+
+
+def describe_value(content_type: Optional[str], expires: Optional[str]) -> Document:
+    """Returns the members of a line that come before its value."""
+    return {**({} if content_type in (None, ANY_TYPE) else {"content-type": content_type}),
+            **({"expires": expires} if expires else {})}
+
+
+def in_pieces(lines: Iterable[bytes], pack: Callable[[bytes], bytes] = bytes) -> Iterator[Piece]:
+    rest = iter(lines)
+    for line in rest:
+        block = bytearray(line)
+        while len(block) < PIECE_BYTES and (line := next(rest, b"")):
+            block += line
+        yield Piece(pack(bytes(block)), len(block), block.count(b"\n"))
+
+
+class Reader:
+    """Reads one namespace, from a snapshot if one is given. `counts` has the number of keys,
+    timelines and so on that were read, and `largest` the size of the longest value. `prefix` limits
+    it to the keys and collections whose names begin with that. `left_out` has the partitions whose
+    keys are not read, and `is_wanted` chooses the collections by their kind and encoded name."""
+
+    def __init__(self, connections: Connections, namespace: Document,
+                 snapshot: Optional[str] = None, prefix: bytes = b"") -> None:
+        self._prefix = f"&prefix={urllib.parse.quote(prefix, safe='')}" if prefix else ""
+        self._level = {**({"snapshot": snapshot} if snapshot else {"level": "quorum"}),
+                       "timeout": "20s"}
+        self._ask = urllib.parse.urlencode(self._level)
+        self.connections, self.name = connections, str(namespace["name"])
+        self.is_crdt = namespace["kind"] == "crdt"
+        # Earlier releases cannot list by partition, and omit this.
+        self.partitions = namespace.get("partitions")
+        self.counts: Dict[str, int] = {"keys": 0}
+        self.largest = 0
+        self.left_out: Container[int] = ()
+        self.is_wanted: Callable[[str, str], bool] = lambda kind, name: True
+        self.names_query = "limit=1000" + self._prefix
+        self._run = secrets.token_hex(8)
+
+    def sorted_keys(self) -> Iterator[bytes]:
+        pages = self._pages(f"/v1/kv/{self.name}", "limit={limit}&{values}" + self._prefix, "keys")
+        return in_order(self._key(item) for page in pages for item in page["keys"])
+
+    def keys(self, reach: Callable[[float], None], pack: Callable[[bytes], bytes] = bytes) \
+            -> Iterator[Piece]:
+        """Yields the keys in the cheapest order that the proxy offers. Calls `reach` with the share
+        that is done, if that is known."""
+        source = Source(f"/v1/kv/{self.name}?{self._ask}{self._prefix}", self._long_key, pack)
+        for piece in read_ranges(self.connections, source, self.partitions, reach, self.left_out) \
+                if self.partitions else in_pieces(self.sorted_keys(), pack):
+            self.counts["keys"] += piece.lines
+            self.largest = max(self.largest, piece.largest)
+            yield piece
+
+    def pieces(self, reach: Callable[[float], None], pack: Callable[[bytes], bytes] = bytes) \
+            -> Iterator[Piece]:
+        """Like keys(), for the whole namespace."""
+        return chain(self.keys(reach, pack), in_pieces(self.collections(), pack))
+
+    def collections(self) -> Iterator[bytes]:
+        if not self.is_crdt:
+            return
+        self.counts.update(timelines=0, entries=0, sets=0, elements=0, counters=0)
+        with tempfile.SpooledTemporaryFile(SPOOL_BYTES) as spool:
+            for name, pages in self._collections("timelines", "entries", "before", {
+                    "limit": FIRST_ENTRIES, "values": "bytes"}, "limit={limit}&values=bytes"):
+                before = self.counts["entries"]
+                for line in self._timeline(name, pages, spool):
+                    self.counts["entries"] += 1
+                    yield line
+                self.counts["timelines"] += self.counts["entries"] > before
+        for name, pages in self._collections("sets", "elements", "cursor", {
+                "limit": ELEMENTS_MAX}, f"limit={ELEMENTS_MAX}"):
+            before = self.counts["elements"]
+            for elements in (page["elements"] for page in pages if page["elements"]):
+                self.counts["elements"] += len(elements)
+                yield self._line("add-elements", name, {"elements": elements})
+            self.counts["sets"] += self.counts["elements"] > before
+        for name, answer in self._ask_each(self._names("counters"),
+                                           self._question("counter", {"numbers": "text"}), 1):
+            if answer:
+                self.counts["counters"] += 1
+                yield self._counter(name, answer["document"])
+
+    def _line(self, op: str, key: bytes, members: Document) -> bytes:
+        line = {"op": op, "ns": self.name, **text_or_base64(key, "key", "key-base64"), **members}
+        return dump(line).encode() + b"\n"
+
+    def _question(self, op: str, members: Document) -> Callable[[bytes], bytes]:
+        """Returns a function that makes the line for a name. The rest is encoded only once."""
+        head = dump({"op": op, "ns": self.name, **self._level, **members})[:-1].encode()
+        return lambda name: b'%s,"key-base64":"%s"}' % (head, base64.b64encode(name))
+
+    # Paging and reading ahead
+
+    def _pages(self, path: str, query: str, list_name: str, next_name: str = "cursor",
+               start: Optional[str] = None) -> Iterator[Document]:
+        """Iterates over a listing's pages, and reads one ahead. The first is requested at once."""
+        limit, values = 100, "order=key"
+
+        def ask(place: Optional[str]) -> "Future[Document]":
+            where = f"&{next_name}={place}" if place else ""
+            target = f"{path}?{self._ask}&{query.format(limit=limit, values=values)}{where}"
+            return self.connections.submit(lambda client: client.get(target))
+
+        def follow(coming: Optional["Future[Document]"]) -> Iterator[Document]:
+            nonlocal limit, values
+            while coming:
+                page = coming.result()
+                sizes = [min(item["size"], PAGE_VALUE) for item in page[list_name]
+                         if "size" in item]
+                if sizes:
+                    usual = 1 + sum(sizes) // len(sizes)
+                    is_small = usual < ALONE or "{values}" not in query
+                    limit = max(16, min(1000, PAGE_BYTES // usual)) if is_small else 1000
+                    values = "values=bytes" if is_small else "order=key"
+                coming = ask(page[next_name]) if page[next_name] else None
+                yield page
+
+        return follow(ask(start))
+
+    def _names(self, kind: str) -> Iterator[bytes]:
+        """Yields the names of all timelines, sets or counters."""
+        with until_refused("not-found", then=Failure(
+                f"the proxy cannot list the {kind} of {self.name}, as earlier releases could not\n"
+                "  What to do: upgrade it, or name other namespaces with --namespace.")):
+            for page in self._pages(f"/v1/{kind}/{self.name}", self.names_query, kind):
+                yield from (urllib.parse.unquote_to_bytes(item["name"]) for item in page[kind]
+                            if self.is_wanted(kind, item["name"]))
+
+    def _ask_each(self, subjects: Iterator[T], ask: Callable[[T], bytes], size: int) \
+            -> Iterator[Tuple[T, Optional[Document]]]:
+        """Yields each subject with the answer to its line, which has at most `size` bytes."""
+        groups = iter(lambda: list(islice(subjects, min(BATCH_LINES, BATCH_BYTES // size))), [])
+        for some, answers in read_ahead((AHEAD_BYTES // BATCHES_AHEAD, (some, submit_reads(
+                self.connections, list(map(ask, some))))) for some in groups):
+            yield from zip(some, answers.result())
+
+    def _collections(self, kind: str, op: str, next_name: str, first: Document, query: str) \
+            -> Iterator[Tuple[bytes, Iterable[Document]]]:
+        """The first pages come in batches, and most collections have no other."""
+        def follow(name: bytes, page: Document) -> Iterable[Document]:
+            return chain([page], self._pages(self._path(kind, name), query, op, next_name,
+                                             page[next_name])) if page[next_name] else [page]
+        answers = self._ask_each(self._names(kind), self._question(op, first),
+                                 FIRST_ENTRIES * PAGE_VALUE)
+        return read_ahead((PAGE_BYTES, (name, follow(name, answer["document"])))
+                          for name, answer in answers if answer)
+
+    def _path(self, kind: str, name: bytes) -> str:
+        return f"/v1/{kind}/{self.name}/{urllib.parse.quote(name, safe='')}"
+
+    # Values. If a long one is deleted before it is fetched, `gone` takes the place of its line.
+
+    def _value(self, item: Document) -> Document:
+        """Converts the value of a listed item into the members of a batch line."""
+        return {**describe_value(item["content-type"], item.get("expires")),
+                "value" if item["encoding"] == "text" else "base64": item["value"]}
+
+    def _long_value(self, client: Client, path: str, item: Document) -> Optional[Document]:
+        """Fetches a value that was too long for its page, and returns it as _value() does. Returns
+        None if it has been deleted."""
+        start = now()
+        if not (found := find(client, f"{path}?{self._ask}")):
+            return None
+        (headers, raw), expires = found, None
+        if left := headers.get("Quorate-Ttl"):
+            # The value may have been replaced since it was listed.
+            is_listed = item.get("etag") in (None, headers["ETag"])
+            expires = (is_listed and item.get("expires")) or moment(
+                start + datetime.timedelta(seconds=float(left)))
+        return {**describe_value(read_header(headers["Content-Type"]), expires),
+                **text_or_base64(raw, "value", "base64")}
+
+    def _long_key(self, client: Client, item: Document, gone: bytes = b"") -> bytes:
+        members = self._long_value(client, f"/v1/kv/{self.name}/{item['key']}", item)
+        return self._line("put", base64.b64decode(item["key-base64"]), members) if members else gone
+
+    def _key(self, item: Document, gone: bytes = b"") -> Coming:
+        self.largest = max(self.largest, item["size"])
+        if "value" not in item:
+            return item["size"], self.connections.submit(
+                partial(self._long_key, item=item, gone=gone))
+        key = base64.b64decode(item["key-base64"])
+        return item["size"], self._line("put", key, self._value(item))
+
+    def _entry(self, name: bytes, entry: Document, gone: bytes = b"") -> Coming:
+        def append(members: Optional[Document]) -> bytes:
+            return self._line("append", name, {"idempotency-key": entry["id"], **members}) \
+                if members else gone
+        self.largest = max(self.largest, entry["size"])
+        if "value" in entry:
+            return entry["size"], append(self._value(entry))
+        path = f"{self._path('timelines', name)}/entries/{entry['id']}"
+        return entry["size"], self.connections.submit(
+            lambda client: append(self._long_value(client, path, entry)))
+
+    # Timelines and counters
+
+    def _timeline(self, name: bytes, pages: Iterable[Document], spool: IO[bytes]) \
+            -> Iterator[bytes]:
+        """Yields the entries oldest first. Pages arrive newest first, so all but the last one are
+        spooled."""
+        ends = [0]
+        for page in pages:
+            lines = in_order(self._entry(name, entry) for entry in reversed(page["entries"]))
+            if page["before"]:
+                spool.seek(ends[-1])
+                ends.append(ends[-1] + sum(map(spool.write, lines)))
+            else:
+                yield from lines
+        while (end := ends.pop()) > 0:
+            spool.seek(ends[-1])
+            yield from spool.read(end - ends[-1]).splitlines(keepends=True)
+
+    def _counter(self, name: bytes, document: Document) -> bytes:
+        return self._line("add", name, {"by": int(document["value"]), "idempotency-key":
+                                        f"{self._run}-{hashlib.sha256(name).hexdigest()[:32]}"})

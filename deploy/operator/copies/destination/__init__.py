@@ -1,0 +1,1 @@
+"""Copies backups to a destination and back, with rclone."""

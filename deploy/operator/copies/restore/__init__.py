@@ -1,0 +1,1 @@
+"""Chooses a backup, and writes lines into a cluster."""

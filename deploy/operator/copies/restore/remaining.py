@@ -1,0 +1,60 @@
+"""Saves what a failed import has not written, because importing all again would count twice."""
+import os
+import shlex
+import tempfile
+from itertools import chain
+from typing import Callable, Iterable, Optional
+
+from cluster.client import Failure
+from cluster.wire import dump
+from copies.restore.sending import Sender
+from tables.lines import Item
+from terminal.progress import quantity
+
+NAMED_MAX = 20  # refused lines
+
+
+def save_lines(items: Iterable[Item], source: str) -> tuple[str, int]:
+    """Writes a new file beside the source, or else in TMPDIR. Returns its path and its lines."""
+    folder, name = os.path.split(os.path.realpath(source) if os.path.isfile(source) else "import")
+    handle, path = tempfile.mkstemp(".ndjson", f"{name[:50]}.remaining-",
+                                    folder if os.access(folder, os.W_OK) else None)
+    count = 0
+    try:
+        with open(handle, "w", encoding="utf-8", errors="backslashreplace") as file:
+            for count, item in enumerate(items, 1):
+                file.write(dump(item) + "\n")
+            file.flush()
+            os.fsync(handle)
+    except BaseException:
+        os.unlink(path)
+        raise
+    return path, count
+
+
+def tell_remaining(sender: Sender, retention: int,
+                   read_again: Optional[Callable[[], Iterable[Item]]]) -> str:
+    """Returns the advice. `read_again` is None for a pipe, whose rest may never end."""
+    left, last = sender.find_unfinished(), sender.last_line
+    advice = ["Do not import the whole input again: some of its lines would take effect twice."]
+    unread = (item for item in read_again() if item.line > last) if read_again else ()
+    try:
+        path, count = save_lines(chain(left, unread), sender.where)
+    except (OSError, Failure) as error:
+        return (f"{advice[0]} The rest cannot be saved: {error}\n  It is all after line {last}, "
+                f"and these lines, unless they took effect without an answer: "
+                + ", ".join(str(item.line) for item in left))
+    if refused := [f"{item.line} (now {number})" for number, item in enumerate(left, 1)
+                   if item.is_refused()]:
+        advice.append(f"Refused {'line' if len(refused) == 1 else 'lines'}: "
+                      + ", ".join(refused[:NAMED_MAX] + ["..."] * (len(refused) > NAMED_MAX))
+                      + ". Mend the cause, or edit the new file.")
+    advice.append(f"To continue, import the {quantity(count, 'remaining lines')}:\n    "
+                  f"{sender.connections.clients[0].command} import {sender.name} "
+                  + shlex.quote(path))
+    if any("idempotency-key" in item and not item.is_refused() for item in left):
+        advice.append(f"Do so within {retention} s: after that, a line that took effect without an "
+                      "answer can do so again.")
+    if not read_again:
+        advice.append(f"Then import whatever follows line {last} of the input.")
+    return "\n  ".join(advice)

@@ -1,0 +1,590 @@
+"""Sends lines of a batch, as records.py makes them, to one namespace.
+
+Most lines go in batches, several at once, but lines for the same key are applied in order. Timeline
+entries that get new ids are sent one by one, in one session, so that they keep their order. A
+request is repeated only if that is safe, and fence.py keeps one that arrives late from doing harm.
+
+An addition to a crdt counter is not fenced while one of its replicas is down. Only its
+Idempotency-Key protects it then, and a sum beyond 2^40 needs the replica back.
+
+An imported entry that was deleted comes back if its file is imported again. Within the retention
+it needs a new Idempotency-Key for that, so one more import after the retention makes a duplicate.
+"""
+import contextlib
+import functools
+import hashlib
+import http.client
+import itertools
+import json
+import pathlib
+import re
+import secrets
+import threading
+import urllib.parse
+from collections import deque
+from concurrent.futures import Future
+from typing import Any, Deque, Dict, Generator, Iterable, Iterator, List, Optional, Set, Tuple
+
+from cluster.client import Client, Failure, NotSent, Refused, printable, until_refused
+from cluster.connections import Connections
+from cluster.library import is_passing
+from cluster.wire import Document, dump, moment, now, text_or_base64
+from copies.backup.batches import NDJSON, find, parse_all, post_lines, take_answer
+from copies.backup.records import ANY_TYPE
+from copies.directory.files import replace_file
+from copies.directory.history import SKEW_SECONDS
+from copies.restore.fence import Attempt, Fence
+from copies.restore.overtaking import Lookout, Spared
+from tables.lines import DELETIONS, Item, body_of, is_over, key_of
+from tables.rules import AMOUNT_MAX, KEY_MAX
+from terminal.progress import Progress, warn
+
+PARCEL_BYTES, PARCEL_LINES = 1 << 20, 1000
+# A batch line may be this long, which leaves room for the members that _prepared() adds.
+LINE_MAX = (2 << 20) - 1024
+TIMELINES_MAX = 100_000  # the sender remembers the last append to this many timelines
+CONDITIONAL = ("cas", "mixed")  # the kinds of namespace that take conditions
+ASK = "level=quorum&timeout=20s"
+HEADERS = ("content-type", "if-match", "if-none-match", "prefer", "idempotency-key")
+# A single request carries all members except these as query parameters.
+MEMBERS = {"op", "ns", "key", "key-base64", "value", "base64", "session-token", *HEADERS}
+NO_ETAG = f'"{1:016x}{1:016x}"'  # this ETag is from 1970, so it never matches
+UNREACHED = ("quorum-unavailable", "timeout", "outcome-unknown")
+# These refusals depend on the data, and are remembered under the Idempotency-Key.
+DECIDED = ("key-not-found", "not-a-counter", "not-json", "precondition-failed", "counter-bound")
+GIVEN_KEY = re.compile("quorate-[0-9a-f]{16}-[0-9]+")
+ENTRY_ID = re.compile("[0-9a-f]{32}([0-9a-f]{32})?")
+
+
+def short_hash(*texts: object) -> str:
+    return hashlib.sha256(dump(texts).encode()).hexdigest()[:32]
+
+
+class Timeline:
+    """Keeps the appends to one timeline in order: each parcel waits for the `last` one."""
+
+    def __init__(self) -> None:
+        self.token = ""
+        self.last: "Optional[Future[None]]" = None
+
+
+class Parcel:
+    """Lines that are sent together. `items` are those that are not done yet. If `group` is set,
+    they are written atomically, and `is_in_doubt` says that an attempt may have done so."""
+
+    def __init__(self, timeline: Optional[Timeline] = None, group: str = "") -> None:
+        self.timeline, self.group = timeline, group
+        self.items: List[Item] = []
+        self.size, self.is_in_doubt = 0, False
+        # This maps each key to the `op` of its lines if their order does not matter, else to "".
+        self.changes: Dict[bytes, str] = {}
+
+    def is_full(self) -> bool:
+        return not self.group and (self.size >= PARCEL_BYTES or len(self.items) >= PARCEL_LINES)
+
+    def add(self, item: Item, key: bytes) -> "Parcel":
+        self.items.append(item)
+        self.size += item.size
+        self.changes[key] = change_of(item)
+        return self
+
+    def must_precede(self, item: Item, key: bytes) -> bool:
+        change = self.changes.get(key)
+        return change is not None and (not change or change != change_of(item))
+
+
+def is_alone(item: Item) -> bool:
+    """Returns whether the line is too long to share a batch, or does what no batch can."""
+    return item.size > LINE_MAX // 2 or item["op"] == "delete-entry"
+
+
+def is_unkeyed(item: Item) -> bool:
+    """Returns whether the line is a step of _set_counter() that must never be sent twice."""
+    return bool(item.steps) and item["op"] == "add" and "idempotency-key" not in item
+
+
+def change_of(item: Item) -> str:
+    is_free = item["op"] in ("add-elements", "remove-elements") or "id" in item or \
+        (item["op"] == "add" and "min" not in item and "max" not in item)
+    return str(item["op"]) if is_free else ""
+
+
+class Sender:
+    """Sends writes to one namespace. `where` names their source in messages. With `restores`, a
+    line that adds to a crdt counter gives the sum that it should have, and an entry's
+    Idempotency-Key is its id. With `only_missing`, existing keys and counters are left alone, and
+    `existing` counts those keys. With `sends_expired`, expired values are sent too, so that they
+    replace older ones; otherwise `expired` counts them. `counts_twice` is set once a line was sent
+    that a second run would apply again. `given_ttl` counts the values that got the default ttl.
+
+    With an `unkeyed_mark`, counters are set without Idempotency-Keys, each of which would take room
+    for a day, and that file is written first. `has_doubts` says that an earlier run has left it.
+
+    A `lookout` is asked before each request. With `expects_none`, no key or counter should exist
+    yet, and one that does is shown to the lookout. `replayed` counts the groups that were written
+    before."""
+
+    def __init__(self, connections: Connections, namespace: Dict[str, Any], progress: Progress,
+                 where: str, fence: Fence, restores: bool = False,
+                 only_missing: bool = False, lookout: Optional[Lookout] = None,
+                 expects_none: bool = False) -> None:
+        self.connections, self.progress, self.where = connections, progress, where
+        self._fence, self.expired, self.given_ttl = fence, 0, 0
+        self.name = str(namespace["name"])
+        self.sets_counters = restores and namespace["kind"] == "crdt"
+        self._keeps_ids = None if restores else False  # None until the cluster has been tried
+        self._overrides_ttl = restores and "ttl" in namespace
+        self._gives_ttl = not restores and "ttl" in namespace
+        self.needs_key = bool(namespace["require_idempotency_key"])
+        self.counts_twice = self.sends_expired = self.has_doubts = False
+        self.unkeyed_mark: Optional[pathlib.Path] = None
+        self.only_missing, self.existing = only_missing, 0
+        self._lookout, self._expects_none, self.replayed = lookout, expects_none, 0
+        self._is_conditional = (only_missing or expects_none) and namespace["kind"] in CONDITIONAL
+        self._lock = threading.Lock()
+        self._run = secrets.token_hex(8)
+        self._numbers = itertools.count()
+        self._under_way: "Deque[Tuple[Parcel, Future[None]]]" = deque()
+        # An import has taken all lines up to the last one, and these are not known to be written.
+        self._is_import, self.last_line = not restores, 0
+        self._unfinished: Dict[int, Item] = {}
+        self.unit = "line"  # what the items' numbers count
+        self._timelines: Dict[bytes, Timeline] = {}
+
+    def send(self, items: Iterable[Item]) -> None:
+        """Returns when all items are written. Raises Failure at the first that is refused."""
+        parcel = Parcel()
+        for item in items:
+            # A backup has each key once, before all other lines, so order is no concern.
+            if item.rest:
+                if parcel.is_full():
+                    self._submit(parcel)
+                    parcel = Parcel()
+                parcel.items.append(item)
+                parcel.size += item.size
+                continue
+            if "expires" in item and not self.sends_expired and is_over(item, moment(now())):
+                self.expired += 1
+                continue
+            if self._is_import:
+                self._unfinished[item.line], self.last_line = item, item.line
+            self.given_ttl += self._gives_ttl and item["op"] in ("put", "append") and \
+                "ttl" not in item and "expires" not in item
+            key = key_of(item)
+            if item["op"] == "append" and self._may_keep_id(item):
+                item["id"] = item["idempotency-key"]
+            timeline = self._timeline_of(item, key)
+            if parcel.is_full() or parcel.timeline is not timeline or parcel.group != item.group \
+                    or (timeline is None and parcel.must_precede(item, key)):
+                self._submit(parcel)
+                parcel = Parcel(timeline, item.group)
+            self._wait_for_others(item, key, timeline)
+            if self.sets_counters and item["op"] == "add":
+                item.steps = self._set_counter(item)
+                item = self._follow(item, None) or item
+            if is_alone(item) and not (timeline or item.group):
+                self._submit(Parcel().add(item, key))
+            else:
+                parcel.add(item, key)
+        self._submit(parcel)
+        while self._under_way:
+            self._take_first()
+
+    def find_unfinished(self) -> List[Item]:
+        """Requires that all requests have ended. Lines keep the Idempotency-Keys that they were
+        given, so that they count once, unless the key would only bring back their refusal."""
+        for item in self._unfinished.values():
+            if item.refusal and item.refusal.kind in DECIDED and \
+                    GIVEN_KEY.fullmatch(item.get("idempotency-key", "")):
+                del item["idempotency-key"]
+        return list(self._unfinished.values())
+
+    def _may_keep_id(self, item: Item) -> bool:
+        """Returns whether the cluster lets entries keep their ids. The first entry tests that."""
+        if self._keeps_ids is None:
+            first = Item({**item, "id": item["idempotency-key"]})
+            try:
+                with until_refused("bad-query", "release-too-old"):
+                    self.connections.call(lambda client: self._send_body(client, first))
+                    self._keeps_ids = item.was_sent = True
+            except Spared:  # It will be spared again, and the next entry makes the test.
+                return True
+            if not self._keeps_ids:
+                self._keeps_ids = False
+                warn(f"the entries of {self.name} get new ids and times, because a proxy or node "
+                     "is of an older release")
+        return self._keeps_ids
+
+    def _timeline_of(self, item: Item, key: bytes) -> Optional[Timeline]:
+        if item["op"] != "append" or "id" in item:
+            return None
+        if key not in self._timelines and len(self._timelines) >= TIMELINES_MAX:
+            del self._timelines[next(iter(self._timelines))]
+        return self._timelines.setdefault(key, Timeline())
+
+    def _wait_for_others(self, item: Item, key: bytes, timeline: Optional[Timeline]) -> None:
+        while any(key in parcel.changes and parcel.must_precede(item, key)
+                  and not (timeline and parcel.timeline is timeline)
+                  for parcel, _ in self._under_way):
+            self._take_first()
+
+    def _take_first(self) -> None:
+        parcel, future = self._under_way.popleft()
+        try:
+            future.result()
+        except Refused as refused:
+            if is_passing(refused.status, refused.kind) or refused.kind == "quota-exceeded":
+                raise
+            parcel.items[0].refusal = refused
+            at = f"{self.where}, {self.unit} {parcel.items[0].line}"
+            if parcel.group and refused.kind == "idempotency-key-reused":
+                raise Failure(f"{at}: {printable(parcel.group)} was written before, with other "
+                              "rows, or an import tried to write it\n"
+                              "  What to do: check what it changed. Leave it out, and give what is "
+                              "missing another name."
+                              ) from None
+            raise Failure(f"{at}: {refused}") from None
+
+    def _submit(self, parcel: Parcel) -> None:
+        lines, size, timeline = len(parcel.items), parcel.size, parcel.timeline
+        if not lines:
+            return
+        numbers = {item.line for item in parcel.items} if self._is_import else set()
+
+        def count(future: "Future[None]") -> None:
+            is_done = not future.cancelled() and future.exception() is None
+            left = [] if is_done else parcel.items
+            for number in numbers.difference(item.line for item in left):
+                self._unfinished.pop(number, None)
+            self.progress.add(size - sum(item.size for item in left), lines - len(left))
+        send = self._append if timeline else self._send_together if parcel.group else \
+            self._send_alone if is_alone(parcel.items[0]) else self._send_batch
+        future = self.connections.submit(lambda client: send(client, parcel),
+                                         timeline.last if timeline else None)
+        future.add_done_callback(count)
+        if timeline:
+            timeline.last = future
+        self._under_way.append((parcel, future))
+        while self._under_way and (len(self._under_way) > 2 * self.connections.count
+                                   or self._under_way[0][1].done()):
+            self._take_first()
+
+    def _prepared(self, item: Item) -> bytes:
+        item["ns"] = self.name
+        item.setdefault("level", "quorum")
+        item.setdefault("timeout", "20s")
+        # A restored value that did not expire must not get the namespace's default ttl.
+        if self._overrides_ttl and item["op"] in ("put", "append") and "expires" not in item:
+            item.setdefault("ttl", "none")
+        # These writes need an Idempotency-Key, or a retry could change their result.
+        means_more = item["op"] in ("add", "append") or "if-match" in item or \
+            ("if-none-match" in item and not self._is_conditional)
+        if self._is_conditional and not item.may_overwrite:
+            item["if-none-match"] = "*"
+        if "idempotency-key" not in item and not item.steps and \
+                (means_more or (self.needs_key and item["op"] in ("put", "delete", "patch"))):
+            self.counts_twice |= means_more
+            item["idempotency-key"] = f"quorate-{self._run}-{next(self._numbers)}"
+        # Such a key is from a file of remaining lines, and may be about to be forgotten.
+        elif means_more and GIVEN_KEY.fullmatch(item.get("idempotency-key", "")):
+            self.counts_twice = True
+        # A second run would delete what later lines have written, and would not write it again if
+        # those lines have an Idempotency-Key.
+        self.counts_twice |= item["op"] in DELETIONS
+        text = dump(item).encode()
+        return b"%s,%s" % (text[:-1], item.rest) if item.rest else text
+
+    @contextlib.contextmanager
+    def _attempt(self, client: Client, items: List[Item], target: str,
+                 is_fenced: bool = True) -> Iterator[Attempt]:
+        """Wraps one request. Its window begins at the lookout's last look, so a pause after that
+        makes it too late."""
+        seen = 0.0
+        if self._lookout:
+            self._fence.wait()
+            seen = self._lookout.check(client, items, self._fence)
+        with self._fence.write(client, target, seen) if is_fenced else \
+                contextlib.nullcontext(Attempt(target)) as attempt:
+            for item in items if self._lookout else []:
+                (item.origin or item).was_sent |= item["op"] != "counter"
+            yield attempt
+
+    def _post_batch(self, client: Client, items: List[Item]) -> Tuple[List[bytes], bool]:
+        """Returns the response to each line, and whether all have succeeded."""
+        lines = list(map(self._prepared, items))
+        # Only without a fence can an addition wait on other replicas for the one that has its key.
+        is_deferred = all(item.steps and "idempotency-key" in item and item.refusal and
+                          item.refusal.kind in UNREACHED for item in items)
+        with self._attempt(client, items, "/v1/batch", not is_deferred) as attempt:
+            *answers, last = post_lines(client, lines, attempt.target,
+                                        is_safe=not any(map(is_unkeyed, items)))
+            is_done = json.loads(last)["summary"]["succeeded"] == len(items)
+            attempt.refusals = [] if is_done else [
+                Refused("", one["status"], one["problem"])
+                for one in map(json.loads, answers) if one["status"] >= 400]
+        return answers, is_done
+
+    def _send_batch(self, client: Client, parcel: Parcel) -> None:
+        """Removes finished lines from the parcel, so that a retry sends only the rest."""
+        while parcel.items:
+            if has_steps := any(item.steps for item in parcel.items):
+                # Later additions do not stop one that was given up. Only the replica's clock does.
+                self._fence.wait(SKEW_SECONDS)
+                parcel.items = [self._follow(item, None) or item if item.is_in_doubt else item
+                                for item in parcel.items]
+                for item in parcel.items:
+                    item.is_in_doubt = is_unkeyed(item)
+            try:
+                answers, is_done = self._post_batch(client, parcel.items)
+            except Spared as spared:
+                parcel.items = spared.rest
+                continue
+            except (NotSent, Refused) as failure:
+                for item in parcel.items:
+                    item.is_in_doubt &= isinstance(failure, Refused) and failure.is_in_doubt
+                raise
+            if is_done and not (has_steps or any(item["op"] in DELETIONS for item in parcel.items)):
+                return
+            refusals, taken, existing = [], [], []
+            for item, answer in zip(parcel.items, parse_all(answers)):
+                try:
+                    if self._is_conditional and answer["status"] == 412:
+                        existing.append(item)
+                    else:
+                        taken.append((item, take_answer(client, item, answer)))
+                except Refused as refused:
+                    item.refusal = refused
+                    item.is_in_doubt &= refused.is_in_doubt
+                    if item.steps and item["level"] == "all" and refused.kind in UNREACHED:
+                        warn(f"an addition to a counter of {self.name} got no answer, and a node "
+                             "that is down may have it. So that it counts once, the copy waits "
+                             "until you start or replace that node.")
+                    refusals.append((refused, item))
+            # A permanent failure is sorted first, because it ends the whole run.
+            refusals.sort(key=lambda pair: is_passing(pair[0].status, pair[0].kind)
+                          or pair[0].kind == "too-late")
+            parcel.items = [item for _, item in refusals] + self._handle_existing(existing) + [
+                line for pair in taken if (line := self._follow(*pair))]
+            if refusals:
+                refusals[0][0].has_progressed = len(refusals) < len(answers)
+                raise refusals[0][0]
+
+    @staticmethod
+    def _follow(item: Item, answer: Optional[Document]) -> Optional[Item]:
+        """Returns the line that has to be sent after this answer, if any."""
+        if item["op"] in DELETIONS and answer and answer["document"]["more"]:
+            return item
+        if not (members := item.steps and item.steps.send(answer)):
+            return None
+        line = Item({**text_or_base64(key_of(item), "key", "key-base64"), **members})
+        line.line, line.size, line.steps = item.line, item.size, item.steps
+        line.origin = item.origin or item
+        return line
+
+    def _handle_existing(self, existing: List[Item]) -> List[Item]:
+        """Takes lines whose keys exist, and returns those that have to be sent again. An equal
+        value is from an earlier attempt or run, but may have another expiry."""
+        if self.only_missing or not (self._lookout and existing):
+            with self._lock:
+                self.existing += len(existing)
+            return []
+        self._lookout.require_restored(existing)
+        for item in existing:
+            item.may_overwrite = True
+            del item["if-none-match"]
+            item.pop("idempotency-key", None)
+        return existing
+
+    def _send_together(self, client: Client, parcel: Parcel) -> None:
+        """Additions to the same key are merged into one line. The group's name is the
+        Idempotency-Key, so that it counts once even if the file is imported again."""
+        lines: Dict[bytes, Item] = {}
+        for item in parcel.items:
+            key = key_of(item)
+            if key in lines:
+                lines[key]["by"] += item["by"]
+            else:
+                lines[key] = Item({**item, "ns": self.name})
+        name = short_hash("together", parcel.group)
+        first, *others = lines.values()
+        try:
+            self._refuse_single_write(client, name, [item["key"] for item in lines.values()])
+        except Refused as refused:
+            if others or refused.kind != "idempotency-key-reused":
+                raise
+            # This is refused if the row has changed, and otherwise replayed.
+            self._send_batch(client, Parcel().add(Item({**first, "idempotency-key": name}), b""))
+            is_replayed = True
+        else:
+            # Only an atomic batch is remembered for a day, and it needs two keys. This second one
+            # cannot occur in a table, and a right to a prefix of the first covers it too.
+            beside = first["key"][:None if len(key_of(first)) < KEY_MAX else -1] + "\0"
+            is_replayed = self._send_atomic(client, parcel, name, [first, *(others or [Item(
+                {"op": "check", "ns": self.name, "key": beside, "if-none-match": "*"})])])
+        with self._lock:
+            self.replayed += is_replayed
+
+    def _refuse_single_write(self, client: Client, name: str, keys: List[str]) -> None:
+        """Up to release 0.7.0, a group of one key was a single write, whose Idempotency-Key an
+        atomic batch does not see. Deletes whose condition is never true find it."""
+        lines = [Item({"op": "delete", "ns": self.name, "key": key, "if-match": NO_ETAG,
+                       "idempotency-key": name}) for key in keys]
+        for answer in map(json.loads, self._post_batch(client, lines)[0]):
+            if answer["status"] != 412:
+                raise Refused("delete", answer["status"], answer["problem"])
+
+    @staticmethod
+    def _send_atomic(client: Client, parcel: Parcel, name: str, lines: Iterable[Item]) -> bool:
+        """Returns whether it was replayed, although no attempt of this run can have written it."""
+        was_in_doubt, parcel.is_in_doubt, repeats = parcel.is_in_doubt, True, client.repeats
+        try:
+            answer = client.open("POST", "/v1/batch?atomic=1&timeout=20s",
+                                 b"\n".join(dump(item).encode() for item in lines),
+                                 {**NDJSON, "Idempotency-Key": f'"{name}"'}, is_safe=True)
+        except Refused as refused:
+            parcel.is_in_doubt = was_in_doubt or refused.is_in_doubt or client.repeats != repeats
+            raise
+        return b'"idempotent-replayed":' in answer.read() and not was_in_doubt and \
+            client.repeats == repeats
+
+    # Single requests
+
+    def _path(self, item: Item, rest: str) -> str:
+        return f"/v1/{'kv' if item['op'] == 'put' else 'timelines'}/{self.name}/" + \
+            urllib.parse.quote(key_of(item), safe="") + rest
+
+    def _write(self, client: Client, item: Item, method: str, target: str,
+               body: Optional[bytes] = None,
+               headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
+        with self._attempt(client, [item], target) as attempt:
+            answer = client.open(method, attempt.target, body, headers, is_safe=True)
+            answer.read()
+        return answer
+
+    def _send_body(self, client: Client, item: Item,
+                   headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
+        """Sends a line with a value as a request of its own, as POST /v1/batch would."""
+        self._prepared(item)
+        query = {name: int(value) if isinstance(value, bool) else value
+                 for name, value in item.items() if name not in MEMBERS}
+        # Python sends headers as Latin-1, and a batch would store them as UTF-8.
+        said = {name: str(item[name]).encode().decode("latin-1")
+                for name in HEADERS if name in item}
+        if "idempotency-key" in said:
+            said["idempotency-key"] = json.dumps(said["idempotency-key"])
+        return self._write(client, item, "PUT" if item["op"] == "put" else "POST",
+                           self._path(item, f"?{urllib.parse.urlencode(query)}"), body_of(item),
+                           {"content-type": ANY_TYPE, **said, **(headers or {})})
+
+    def _send_alone(self, client: Client, parcel: Parcel) -> None:
+        item, = parcel.items
+        try:
+            if item["op"] == "delete-entry":
+                self._write(client, item, "DELETE",
+                            self._path(item, f"/entries/{item['id']}?{ASK}"))
+            elif item["op"] in ("put", "append"):
+                self._send_body(client, item)
+            else:
+                self._send_batch(client, parcel)
+        except Spared:
+            pass
+        except Refused as refused:
+            if not (self._is_conditional and refused.status == 412):
+                raise
+            if self._handle_existing([item]):
+                self._send_body(client, item)
+
+    @functools.cached_property
+    def _had_no_counters(self) -> bool:
+        """This is asked before the first counter is written. If so, none needs to be read first."""
+        self._fence.wait(SKEW_SECONDS)
+        with contextlib.suppress(Failure):
+            page = self.connections.call(
+                lambda client: client.get(f"/v1/counters/{self.name}?limit=1&{ASK}"), patience=0)
+            return not (page["counters"] or page["cursor"])
+        return False
+
+    def _may_omit_key(self) -> bool:
+        """If so, the mark is on disk when this returns."""
+        if self.needs_key or not (self.unkeyed_mark and self._fence.is_supported):
+            return False
+        with self._lock:
+            if not self.unkeyed_mark.exists():
+                replace_file(self.unkeyed_mark, "")
+        return True
+
+    def _set_counter(self, item: Item) -> Generator[Optional[Document], Any, None]:
+        """Adds the difference between the wanted and the current sum. The Idempotency-Key is
+        derived from both, so an addition whose response was lost is not repeated, even by the next
+        run. If it is replayed although the sum is wrong, the counter has changed since, and a new
+        key is used.
+
+        An addition without a key gets the answer None if its outcome is unknown, once the fence
+        has made it too late. It may be on a single replica, so all are read before the next one."""
+        name, may_add_zero = item["idempotency-key"], True
+        level, is_in_doubt = "quorum", self.has_doubts
+        is_new = not (self.only_missing or is_in_doubt) and self._had_no_counters
+        while True:
+            read = {"op": "counter", "numbers": "text", "level": level}
+            answer, is_new = None if is_new else (yield read), False
+            there = answer and int(answer["document"]["value"])  # missing is not the same as 0
+            if there == item["by"] or (self.only_missing and there is not None):
+                break
+            # A sum of 1 may be this restore's own step towards 0, as below.
+            if self._lookout and self._expects_none and there is not None and \
+                    (there, item["by"]) != (1, 0):
+                self._lookout.require_restored([item])
+            if is_in_doubt and level != "all":
+                level = "all"
+                continue
+            step = item["by"] - (there or 0)
+            if there and abs(step) > AMOUNT_MAX:
+                yield {"op": "delete-counter"}
+                continue
+            # Adding 0 does not bring back a counter that was deleted.
+            step, may_add_zero = step or int(not may_add_zero), False
+            name = short_hash(name, there, item["by"])
+            answer = yield {"op": "add", "by": step,
+                            **({} if self._may_omit_key() else {"idempotency-key": name})}
+            if answer is None:
+                is_in_doubt = True
+            elif step and (there or 0) + step == item["by"] and "idempotent-replayed" not in answer:
+                break
+        yield None
+
+    def _find_entries(self, client: Client, items: List[Item]) -> Set[str]:
+        """Returns the ids of existing entries in the range that the items name. This finds
+        duplicates when a backup is restored into the cluster that it came from."""
+        named = [item["idempotency-key"] for item in items
+                 if ENTRY_ID.fullmatch(item.get("idempotency-key", ""))]
+        found: Set[str] = set()
+        if not named:
+            return found
+        first = min(named)
+        before: Optional[str] = f"{int(max(named)[:32], 16) + 1:032x}"
+        path = self._path(items[0], f"?{ASK}&limit=1000&before=")
+        while before and before > first[:32]:
+            page = client.get(path + before)
+            found.update(entry["id"] for entry in page["entries"])
+            before = page["before"]
+        return found
+
+    def _append(self, client: Client, parcel: Parcel) -> None:
+        timeline, left = parcel.timeline, parcel.items
+        assert timeline
+        there = self._find_entries(client, left)
+        left[:] = [item for item in left if item.get("idempotency-key") not in there]
+        if not timeline.token:
+            # A session puts each entry behind the one before, whichever proxy takes it.
+            line = dump({"op": "get", "ns": self.name, "key": "-", "level": "session"}).encode()
+            timeline.token = json.loads(post_lines(client, [line])[0])["session-token"]
+        while left:
+            answer = self._send_body(client, left[0], {"session-token": timeline.token})
+            timeline.token = answer.headers["Session-Token"]
+            name = left[0]["idempotency-key"]
+            if answer.headers["Idempotent-Replayed"] and ENTRY_ID.match(name) and \
+                    not find(client, f"{answer.headers['Location']}?{ASK}"):
+                # An earlier run has appended this exported entry, and it was deleted since.
+                left[0]["idempotency-key"] = f"{name[:32]}-{short_hash(name)}"
+            else:
+                del left[0]
