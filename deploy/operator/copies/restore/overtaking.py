@@ -19,7 +19,7 @@ import sqlite3
 import threading
 import time
 import urllib.parse
-from itertools import chain, takewhile
+from itertools import chain, groupby, takewhile
 from typing import Callable, Collection, Dict, Iterable, Iterator, List, Optional, Set
 
 from cluster.client import Client, Failure, Misuse, until_refused
@@ -28,8 +28,7 @@ from cluster.wire import LOST, NO_FEED, Document, moment, now
 from copies.backup.batches import find, read_write_times
 from copies.backup.increments import ChangeReader, read_pages, subject_of
 from copies.directory.history import read_cursors, read_time, time_of_etag
-from copies.directory.index import (COUNTER, KEY, KINDS, SET, TIMELINE, Index, Subject, content,
-                                    subjects_of)
+from copies.directory.index import KEY, KINDS, SET, TIMELINE, Index, Subject, content, subjects_of
 from copies.restore.fence import Fence
 from tables.lines import Item, body_of, key_of
 
@@ -194,20 +193,19 @@ class Lookout:
 
     def check(self, client: Client, items: List[Item], fence: Fence) -> float:
         """Raises Overtaken unless these lines may be sent. Returns the moment of the last look, by
-        the cluster's clock."""
+        the cluster's clock. Without a feed, that is now."""
         with self._lock:
             if self._why_overtaken:
                 raise Overtaken(self._why_overtaken)
             self._first_check = self._first_check or fence.now()
-            if fence.now() >= self._next_look or self._has_paused(fence.now()):
+            if is_due := fence.now() >= self._next_look or self._has_paused(fence.now()):
                 self._look(client, items, fence)
-                # A look that has taken long counts towards a pause.
-                self._expect_check(min(self._seen, fence.now()), fence)
-            else:
-                self._expect_check(fence.now(), fence)
+            seen = self._seen or fence.now() + 1
+            # A look that has taken long counts towards a pause.
+            self._expect_check(min(seen, fence.now()) if is_due else fence.now(), fence)
             if any(self._written) or any(self._missed):
                 self._refuse_written(items)
-            return self._seen
+            return seen
 
     def _expect_check(self, seconds: float, fence: Fence) -> None:
         self._stalled_at = seconds + min(fence.window, LONG_SECONDS)
@@ -233,8 +231,7 @@ class Lookout:
         elif not is_stalled:
             self._skip_to(position)
         # A position has milliseconds, unlike the fence's clock, but a node's clock may be wrong.
-        self._seen = min(max(read_time(position), began), fence.now() + 1) if position else \
-            began + 1
+        self._seen = min(max(read_time(position), began), fence.now() + 1) if position else 0
         self._next_look = fence.now() + max(fence.window / LOOKS_PER_WINDOW,
                                             0 if position else took / READ_SHARE)
 
@@ -259,10 +256,8 @@ class Lookout:
                 time_of_etag(found[0].get("ETag", "")) > since
         return False
 
-    def _is_in_the_way(self, subject: Subject, was_sent: bool) -> bool:
-        # A counter is set in several steps, each of which the feed names.
-        needs_pause = subject.kind == COUNTER and was_sent or \
-            self._overwrites and subject.kind not in (TIMELINE, SET)
+    def _is_in_the_way(self, subject: Subject) -> bool:
+        needs_pause = self._overwrites and subject.kind not in (TIMELINE, SET)
         return subject in self._missed or not needs_pause and subject in self._written
 
     def _refuse_written(self, items: List[Item]) -> None:
@@ -270,7 +265,7 @@ class Lookout:
         sent: Set[Subject] = set()
         for item in (one.origin or one for one in items):
             for subject in subjects_of(line := _parse(item)):
-                if self._is_in_the_way(subject, item.was_sent):
+                if not item.is_midway and self._is_in_the_way(subject):
                     named[subject] = line
                     sent.update([subject] * item.was_sent)
         # The feed may name a line that was sent before because of that very attempt.
@@ -287,8 +282,12 @@ class Lookout:
 
     def _keep_new(self, subjects: Iterable[Subject]) -> Iterator[Subject]:
         """Leaves out the keys that were deleted before the start, which the feed does not tell."""
-        return (one for one in subjects if one.kind != KEY or
-                read_write_times(self._connections, self._name, [one.name])[0] >= self._start)
+        for kind, group in groupby(subjects, lambda subject: subject.kind):
+            if kind == KEY:
+                times = read_write_times(self._connections, self._name, (one.name for one in group))
+                yield from (Subject(KEY, key) for key, seconds in times if seconds >= self._start)
+            else:
+                yield from group
 
     def require_restored(self, items: List[Item]) -> None:
         """Raises Overtaken unless the lines' records already are as the lines would make them."""

@@ -379,6 +379,8 @@ class Sender:
         line = Item({**text_or_base64(key_of(item), "key", "key-base64"), **members})
         line.line, line.size, line.steps = item.line, item.size, item.steps
         line.origin = item.origin or item
+        line.origin.is_midway |= item["op"] != "counter" and answer is not None and \
+            "idempotent-replayed" not in answer
         return line
 
     def _handle_existing(self, existing: List[Item]) -> List[Item]:
