@@ -13,6 +13,9 @@ add_executable(quorate-bench-wire wire.c samples.c)
 target_link_libraries(quorate-bench-wire PRIVATE quo_options)
 set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-ycsb quorate-bench-wire
     PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+add_library(bench-bank MODULE bank_preload.c)
+target_link_libraries(bench-bank PRIVATE quo_options ${CMAKE_DL_LIBS})
+set_target_properties(bench-bank PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_executable(bench.answers test_answers.c answers.c)
 target_link_libraries(bench.answers PRIVATE quo_options quo_test)

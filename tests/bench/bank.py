@@ -3,12 +3,15 @@
 Exit status: 0, or 1 if a transfer of Quorate failed or its accounts do not add up.
 """
 import argparse
+import concurrent.futures
 import contextlib
 import dataclasses
+import mmap
 import pathlib
 import re
 import statistics
 import tempfile
+import time
 
 import generators
 import machine
@@ -18,15 +21,23 @@ from distance_rows import RECORDS, Result, count_failed
 from peers import Etcd, program_of
 from places import read_balances
 from report import blur, markdown_table
-from systems import NAMESPACES, prepare, quorate_cluster
+from systems import BIN, NAMESPACES, prepare, quorate_cluster
 
 CLIENTS = 64
 POSTGRES_CLIENTS = (8, CLIENTS)  # The better result counts.
-# A record remembers ten transfers, and older ones become notes. Nearly every account has had
-# more than ten once the average is this.
+# Nearly every account has outgrown its ring once it has had this many transfers on average.
 HISTORY = 24
-# In place of a day and of ten minutes, notes are kept so long, and collected so often.
-NOTE_SECONDS = 20
+# That history is made in so many turns, which are a day in the row that deletes notes. With a turn
+# this long, the notes of one turn come due at the start of each turn of the second day.
+TURNS_A_DAY, TURN_SECONDS = 8, 190 * 60
+# The default is 1,024 partitions, each of which is collected every ten minutes. With fewer, a
+# turn of some seconds still gives each collection several hundred notes to delete.
+PARTITIONS_A_DAY_LATER = 64
+# Each is collected once in a turn. A node waits up to half as long again for its next collection.
+COLLECT_SECONDS = 14
+ENGINE_COUNTS = ("rows", "lookups", "bytes")  # These follow the clock in bank_preload.c's page.
+OURS, OTHER = "Quorate", "--against"
+PREFIX = "case."
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,10 +52,11 @@ class Case:
     settlement: str = ""  # The same, in place of a customer.
 
     @property
-    def is_for_quorate_only(self) -> bool:
-        return self.is_poor or self.deletes_notes
+    def turn(self) -> int:
+        """Returns the number of transfers in one turn of the history."""
+        return HISTORY * self.accounts // 2 // TURNS_A_DAY
 
-    def options(self, prefix: str) -> list[object]:
+    def options(self, prefix: str = PREFIX) -> list[object]:
         return ["--keys", self.accounts, "--prefix", prefix, "--clients", CLIENTS,
                 *(() if self.is_skewed else ("--uniform",)),
                 *(("--poor",) if self.is_poor else ()),
@@ -75,18 +87,23 @@ class Proxies:
     """Three machines, each with a node and a proxy that is listed in the map."""
     dialect = "quorate-http2"
 
-    def __init__(self, deletes_notes: bool = False) -> None:
-        retention = {"idempotency_retention": NOTE_SECONDS // 4} if deletes_notes else {}
+    def __init__(self, case: Case, programs: pathlib.Path) -> None:
+        self.case, self.results, self.ended = case, list[Result](), 0.0
         self.cluster = cluster = quorate_cluster.Cluster(
-            proxies=3, environment={"QUORATE_NODE_MEMORY_BYTES": "auto"},
-            namespaces=[{**namespace, "timeout_ms": 1000,
-                         **(retention if namespace["name"] == "bank" else {})}
-                        for namespace in NAMESPACES],
-            node_settings=f"delete_grace_ms = {1000 * NOTE_SECONDS}; collect_every_ms = "
-            f"{1000 * NOTE_SECONDS}; allow_short_delete_grace = true;" if deletes_notes else "")
-        cluster.write_map(proxies=[
-            {"name": proxy.name, "host": "127.0.0.1", "port": cluster.ports.take()}
-            for proxy in cluster.proxies])
+            proxies=3, programs=programs,
+            namespaces=[{**namespace, "timeout_ms": 1000} for namespace in NAMESPACES],
+            node_settings=f"collect_every_ms = {COLLECT_SECONDS}000;" if case.deletes_notes else "")
+        cluster.write_map(
+            proxies=[{"name": proxy.name, "host": "127.0.0.1", "port": cluster.ports.take()}
+                     for proxy in cluster.proxies],
+            **({"partitions": PARTITIONS_A_DAY_LATER} if case.deletes_notes else {}))
+        with open(cluster.folder / "page", "w+b") as file:
+            file.truncate(mmap.PAGESIZE)
+            self.page = memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
+        for process in cluster.processes():
+            process.environment.update(
+                QUORATE_NODE_MEMORY_BYTES="auto", QUORATE_BANK_PAGE=file.name,
+                LD_PRELOAD=str(BIN / "bench-bank.so"))
         for proxy in cluster.proxies:
             proxy.environment.update(QUORATE_PROXY_NAME=proxy.name)
 
@@ -97,18 +114,37 @@ class Proxies:
         return [machine.cpu_seconds([node.pid, proxy.pid])
                 for node, proxy in zip(self.cluster.nodes, self.cluster.proxies)]
 
-    def count_collected(self) -> float:
-        return float(self.cluster.nodes[0].metric("quorate_node_collected_total"))
+    def counts(self) -> dict[str, float]:
+        """Returns what one node has done so far. In a bank, only notes are stored and collected."""
+        nodes = self.cluster.nodes
+        return {**{name: count / len(nodes) for name, count in zip(ENGINE_COUNTS, self.page[1:])},
+                "written": nodes[0].metric("quorate_node_stores_total"),
+                "deleted": nodes[0].metric("quorate_node_collected_total")}
 
-    def transfer(self, case: Case, prefix: str, seconds: int) -> Result:
-        before, collected = self.cpu_seconds(), self.count_collected()
-        result: Result = generators.ycsb(self, "transfer", *case.options(prefix), "--spread",
-                                         "--seconds", seconds)
-        if not case.deletes_notes:  # Such a cluster stays busy with the notes of this turn.
-            machine.settle([process.pid for process in self.cluster.processes()])
+    def transfer(self, seconds: int | None) -> Result:
+        """Takes a turn of that length, or else one of the history."""
+        if self.results and self.results[-1]["deleted"]:
+            time.sleep(max(self.ended + 1.5 * COLLECT_SECONDS - time.monotonic(), 0))
+        counts, before = self.counts(), self.cpu_seconds()
+        if self.case.deletes_notes:
+            self.page[0] += TURN_SECONDS
+        limit = ("--seconds", seconds) if seconds else ("--seconds", 600, "--count", self.case.turn)
+        result: Result = generators.ycsb(self, "transfer", *self.case.options(), "--spread", *limit)
+        machine.settle([process.pid for process in self.cluster.processes()], 60)
+        self.ended = time.monotonic()
         count = max(result["applied"] + result["conflicts"], 1)
-        return {**result, **costs(before, self.cpu_seconds(), count),
-                "collected": (self.count_collected() - collected) / count}
+        self.results.append({
+            **result, **costs(before, self.cpu_seconds(), count),
+            **{name: (now - counts[name]) / count for name, now in self.counts().items()}})
+        return self.results[-1]
+
+    def find_fault(self, measured: list[Result]) -> str | None:
+        case, failed = self.case, count_failed(self.results)
+        if case.deletes_notes and median(measured, "deleted") < 0.9 * median(measured, "written"):
+            return "fewer notes were deleted than written"
+        return check_books(read_balances(self.addresses()[0], PREFIX),
+                           case.fee and PREFIX + case.fee,
+                           self.results) or (f"{failed} failed" if failed else None)
 
 
 def costs(before: list[float], after: list[float], count: float) -> dict[str, float]:
@@ -117,69 +153,122 @@ def costs(before: list[float], after: list[float], count: float) -> dict[str, fl
     return {"cpu_us": sum(used), "busiest_us": max(used)}
 
 
-def transfer_in_postgres(theirs: postgres.Postgres, case: Case, clients: int,
-                         seconds: int) -> dict[str, float]:
+def add_old_keys(theirs: postgres.Postgres, case: Case) -> None:
+    """Gives PostgreSQL the keys of a first day, and an index that finds the oldest."""
+    theirs.ask(f"""
+        alter table transfers add made_at timestamptz default now();
+        create index on transfers(made_at);
+        insert into transfers select gen_random_uuid(), array[0, 0], clock_timestamp()
+            from generate_series(1, {TURNS_A_DAY * case.turn});
+        vacuum analyze;""")
+
+
+def delete_old_keys(theirs: postgres.Postgres, count: int) -> None:
+    theirs.ask(f"""
+        delete from transfers where made_at <
+            (select made_at from transfers order by made_at offset {count} limit 1);
+        vacuum transfers;""")
+
+
+def transfer_in_postgres(theirs: postgres.Postgres, case: Case, clients: int, seconds: int,
+                         old_keys: int) -> dict[str, float]:
+    """Deletes so many old keys meanwhile."""
     before = theirs.cpu_seconds()
-    rate = theirs.transfer(case.script(), clients, seconds)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        deleting = pool.submit(delete_old_keys, theirs, old_keys) if old_keys else None
+        rate = theirs.transfer(case.script(), clients, seconds)
+        if deleting:
+            deleting.result()
     return {"per_second": rate, **costs(before, theirs.cpu_seconds(), max(rate * seconds, 1))}
 
 
-def age_accounts(ours: Proxies, case: Case, prefix: str) -> list[Result]:
-    results: list[Result] = []
-    while 2 * sum(one["applied"] for one in results) < HISTORY * case.accounts:
-        results.append(ours.transfer(case, prefix, 1 + case.accounts // 2000))
-        if not results[-1]["applied"]:
-            raise RuntimeError("no transfer succeeds")
-    if case.deletes_notes:  # After this, notes are deleted as fast as they are written.
-        results.append(ours.transfer(case, prefix, 3 * NOTE_SECONDS))
-    return results
-
-
-def median_of(results: list[Result], name: str) -> float:
+def median(results: list[Result], name: str) -> float:
     return float(statistics.median(one[name] for one in results))
 
 
-def cost_cells(results: list[Result]) -> list[str]:
-    return [f"{median_of(results, name):,.0f}" for name in ("per_second", "cpu_us", "busiest_us")]
-
-
-def measure_turns(ours: Proxies, theirs: postgres.Postgres, case: Case, prefix: str,
-                  arguments: argparse.Namespace) -> tuple[list[Result], list[Result]]:
-    """Returns the results of Quorate, and those of PostgreSQL's better number of clients."""
-    results: list[Result] = []
-    by_clients: list[list[Result]] = [[] for _ in POSTGRES_CLIENTS]
+def measure_turns(builds: dict[str, Proxies], theirs: postgres.Postgres | None, case: Case,
+                  arguments: argparse.Namespace) -> dict[str, list[Result]]:
+    """Returns the results of each build, and those of PostgreSQL's better number of clients. The
+    systems take turns, so that a slow minute hits all of them."""
+    for _ in range(TURNS_A_DAY if case.is_old else 0):
+        for ours in builds.values():
+            ours.transfer(None)
+    results: dict[str, list[Result]] = {name: [] for name in builds}
+    by_clients: dict[int, list[Result]] = {clients: [] for clients in POSTGRES_CLIENTS}
     for _ in range(arguments.rounds):
-        results.append(ours.transfer(case, prefix,
-                                     NOTE_SECONDS if case.deletes_notes else arguments.seconds))
-        # The systems take turns, so that a slow minute hits both. But notes have to be written
-        # without a pause, or some would be deleted unmeasured, and beside PostgreSQL.
-        if case.is_for_quorate_only:
+        for name, ours in builds.items():
+            results[name].append(ours.transfer(None if case.deletes_notes else arguments.seconds))
+        if theirs is None:
             continue
-        for clients, found in zip(POSTGRES_CLIENTS, by_clients):
-            found.append(transfer_in_postgres(theirs, case, clients, arguments.seconds))
-    return results, max(by_clients, key=lambda found: sum(one["per_second"] for one in found))
+        for clients, found in by_clients.items():
+            # It deletes as many keys as it wrote in its last turn.
+            written = int(found[-1]["per_second"] * arguments.seconds) if found else case.turn
+            found.append(transfer_in_postgres(theirs, case, clients, arguments.seconds,
+                                              written if case.deletes_notes else 0))
+    return {**results, "PostgreSQL": max(
+        by_clients.values(), key=lambda found: sum(one["per_second"] for one in found))}
 
 
-def measure_case(ours: Proxies, theirs: postgres.Postgres, case: Case, prefix: str,
-                 arguments: argparse.Namespace) -> tuple[list[str], str | None]:
-    """Returns the case's cells for these two systems, and what is wrong with Quorate's results."""
-    earlier = age_accounts(ours, case, prefix) if case.is_old else []
-    results, others = measure_turns(ours, theirs, case, prefix, arguments)
-    cells = [*cost_cells(results), f"{median_of(results, 'p99_us') / 1000:.0f}"]
-    if others:
-        rates = [[one["per_second"] for one in side] for side in (results, others)]
-        cells += [*cost_cells(others), blur(*rates) or
-                  f"{statistics.median(rates[0]) / max(statistics.median(rates[1]), 1):.2f}"]
-    else:
-        cells += [""] * 4
-    failed = count_failed(results + earlier)
-    fault = check_books(read_balances(ours.addresses()[0], prefix), case.fee and prefix + case.fee,
-                        results + earlier)
-    if case.deletes_notes:
-        collected = median_of(results, "collected")
-        print(f"{case.name}: a node deleted {collected:.1f} notes for each transfer")
-        fault = fault or (None if collected else "no note was deleted")
-    return cells, fault or (f"{failed} failed" if failed else None)
+def measure_case(case: Case, arguments: argparse.Namespace) -> tuple[dict[str, list[Result]],
+                                                                     list[str]]:
+    """Returns the results of each system, and what is wrong with Quorate's."""
+    programs = {OURS: BIN, **({OTHER: arguments.against.resolve()} if arguments.against else {})}
+    with contextlib.ExitStack() as stack:
+        theirs = None
+        if "postgres" in arguments.peers and not case.is_poor:
+            theirs = postgres.Postgres()
+            stack.callback(theirs.remove)
+            theirs.start()
+            if case.deletes_notes:
+                add_old_keys(theirs, case)
+        builds = {}
+        for name, folder in programs.items():
+            builds[name] = Proxies(case, folder)
+            stack.enter_context(builds[name].cluster)
+        results = measure_turns(builds, theirs, case, arguments)
+        return results, [f"{case.name}, {name}: {fault}" for name, ours in builds.items()
+                         if (fault := ours.find_fault(results[name]))]
+
+
+def measure_etcd(cases: list[Case], seconds: int) -> dict[Case, str]:
+    etcd = Etcd()
+    try:
+        etcd.start()
+        return {case: "{per_second:,.0f}".format(**generators.ycsb(
+            etcd, "transfer", *case.options(f"case{number}."), "--seconds", seconds))
+            for number, case in enumerate(cases) if not case.is_poor and not case.deletes_notes}
+    finally:
+        etcd.remove()
+
+
+def cells(results: list[Result], *names: str, digits: int = 0) -> list[str]:
+    return [f"{median(results, name):,.{digits}f}" if results else "" for name in names]
+
+
+def ratio(first: list[Result], second: list[Result], name: str) -> str:
+    if not second:
+        return ""
+    return (blur(*([one[name] for one in side] for side in (first, second)))
+            or f"{median(first, name) / max(median(second, name), 1):.2f}")
+
+
+def print_tables(measured: dict[Case, dict[str, list[Result]]], etcd: dict[Case, str]) -> None:
+    speed = "per_second", "cpu_us", "busiest_us"
+    print(markdown_table(
+        ["per second", "Quorate", "CPU µs", "busiest", "p99 ms", "PostgreSQL", "CPU µs", "busiest",
+         "ratio", "etcd"],
+        [[case.name, *cells(found[OURS], *speed), f"{median(found[OURS], 'p99_us') / 1000:.0f}",
+          *cells(found["PostgreSQL"], *speed),
+          ratio(found[OURS], found["PostgreSQL"], "per_second"), etcd.get(case, "")]
+         for case, found in measured.items()], True), end="\n\n")
+    print(markdown_table(
+        ["for one transfer, on each node", "rows", "lookups", "bytes", "notes written", "deleted",
+         "per second", "CPU µs of all", f"times that of {OTHER}"],
+        [[case.name + (f", {OTHER}" if name == OTHER else ""),
+          *cells(found[name], "rows", "lookups", digits=1), *cells(found[name], "bytes"),
+          *cells(found[name], "written", "deleted", digits=1), *cells(found[name], *speed[:2]),
+          ratio(found[OURS], found.get(OTHER, []), "cpu_us") if name == OURS else ""]
+         for case, found in measured.items() for name in (OURS, OTHER) if name in found], True))
 
 
 def main(words: list[str]) -> int:
@@ -187,36 +276,31 @@ def main(words: list[str]) -> int:
     parser.add_argument("--seconds", type=int, default=2, help="of each measurement (2)")
     parser.add_argument("--rounds", type=int, default=3, help="of Quorate and PostgreSQL (3)")
     parser.add_argument("--only", default="", metavar="REGEX", help="cases in whose name it is")
+    parser.add_argument("--against", type=pathlib.Path, metavar="FOLDER",
+                        help="other programs of Quorate, which take turns with these")
+    parser.add_argument("--peers", default="postgres,etcd", metavar="LIST",
+                        help="what to compare with (postgres,etcd); '' for nothing")
     parser.add_argument("--folder", type=pathlib.Path, default=pathlib.Path("/var/tmp"),
                         help="on the disk to measure, and open to PostgreSQL's user (/var/tmp)")
     arguments = parser.parse_args(words)
     cases = [case for case in CASES if re.search(arguments.only, case.name)]
     if not cases:
-        raise SystemExit(f"--only matches none of: {'; '.join(case.name for case in CASES)}")
+        parser.error(f"--only matches none of: {'; '.join(case.name for case in CASES)}")
+    if arguments.against and not (arguments.against / "quorate-node").exists():
+        parser.error(f"--against: {arguments.against} has no quorate-node")
+    if set(arguments.peers.split(",")) - {"postgres", "etcd", ""}:
+        parser.error("--peers takes postgres, etcd, both with a comma between them, or ''")
     prepare()
     if not postgres.PROGRAMS or not program_of("etcd"):
         raise SystemExit("PostgreSQL or etcd is missing: apt install postgresql etcd-server")
     tempfile.tempdir = str(arguments.folder.resolve())
-    lines, faults = [], []
-    with contextlib.ExitStack() as stack:
-        theirs, etcd = postgres.Postgres(), Etcd()
-        stack.callback(theirs.remove)
-        stack.callback(etcd.remove)
-        theirs.start()
-        for case in cases:
-            ours = Proxies(case.deletes_notes)
-            with ours.cluster:
-                cells, fault = measure_case(ours, theirs, case, "case.", arguments)
-            lines.append([case.name, *cells])
-            faults += [f"{case.name}: {fault}"] if fault else []
-        # It comes last, because it stays busy for a while after its conflicts.
-        etcd.start()
-        for number, case in enumerate(cases):
-            lines[number].append("" if case.is_for_quorate_only else "{per_second:,.0f}".format(
-                **generators.ycsb(etcd, "transfer", *case.options(f"case{number}."), "--seconds",
-                                  arguments.seconds)))
-    print(markdown_table(["per second", "Quorate", "CPU µs", "busiest", "p99 ms", "PostgreSQL",
-                          "CPU µs", "busiest", "ratio", "etcd"], lines, True))
+    measured, faults = {}, []
+    for case in cases:
+        measured[case], found = measure_case(case, arguments)
+        faults += found
+    # etcd comes last, because it stays busy for a while after its conflicts.
+    print_tables(measured,
+                 measure_etcd(cases, arguments.seconds) if "etcd" in arguments.peers else {})
     for fault in faults:
         print(f"FAULT: {fault}")
     return 1 if faults else 0

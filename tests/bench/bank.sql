@@ -14,7 +14,7 @@ begin
             returning balance into total;
         made := made || total;
     end loop;
-    insert into transfers values (k, made);
+    insert into transfers(key, sums) values (k, made);
     return made;
 end $$;
 vacuum analyze;

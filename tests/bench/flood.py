@@ -196,7 +196,7 @@ def measure_quorate(disks: Disks, programs: pathlib.Path, name: str, seconds: in
 def measure_postgres(disks: Disks, name: str, seconds: int) -> Figures:
     """Its transfers have no timeout, so none fails."""
     phase, feed = min(seconds, PHASE_SECONDS), POSTGRES_FEEDS[name]
-    theirs = postgres.Postgres({"primary": disks.make(), "standby": disks.make()})
+    theirs = postgres.Postgres({server: disks.make() for server in postgres.SERVERS})
     try:
         theirs.start()
         theirs.ask(POSTGRES_TABLES)

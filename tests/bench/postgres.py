@@ -1,4 +1,4 @@
-"""Debian's PostgreSQL with one synchronous standby, for `run --bank`, `--feed` and `--flood`."""
+"""Debian's PostgreSQL with two standbys, for `run --bank`, `--feed` and `--flood`."""
 import os
 import pathlib
 import re
@@ -16,13 +16,15 @@ from systems import HERE, quorate_cluster
 PROGRAMS = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), default=None)
 # PostgreSQL refuses to run as root.
 USER = "nobody" if os.geteuid() == 0 else None
+# There are three copies, and a commit waits for two of them, as a strong write does in Quorate.
+SERVERS = ("primary", "standby-1", "standby-2")
 
 
 class Postgres:
     def __init__(self, disks: dict[str, Disk] | None = None) -> None:
-        """`disks` has those of "primary" and "standby", if they are not to share the usual one."""
+        """`disks` has one for each of SERVERS, if they are not to share the usual one."""
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="postgres-"))
-        self.disks = disks or dict.fromkeys(("primary", "standby"), Disk(self.folder, {}))
+        self.disks = disks or dict.fromkeys(SERVERS, Disk(self.folder, {}))
         self.ports = quorate_cluster.Ports()
         self.port, self.servers = self.ports.take(), list[subprocess.Popen[bytes]]()
         self.address = ("-h", "127.0.0.1", "-p", self.port, "-U", "bank")
@@ -60,13 +62,14 @@ class Postgres:
             for folder in (self.folder, *(disk.folder for disk in self.disks.values())):
                 shutil.chown(folder, USER)
         self.call("initdb", "--no-sync", "-U", "bank", "-A", "trust", self.data("primary"))
-        self.serve("primary", self.port, "--synchronous_standby_names=*")
+        self.serve("primary", self.port, "--synchronous_standby_names=ANY 1 (*)")
         quorate_cluster.wait_until(self.is_ready, 60, "PostgreSQL is ready")
-        self.call("pg_basebackup", *self.address, "-R", "-c", "fast", "-D", self.data("standby"))
-        self.serve("standby", self.ports.take())
+        for name in SERVERS[1:]:
+            self.call("pg_basebackup", *self.address, "-R", "-c", "fast", "-D", self.data(name))
+            self.serve(name, self.ports.take())
         quorate_cluster.wait_until(
-            lambda: self.ask("select sync_state from pg_stat_replication") == "sync", 60,
-            "the standby is synchronous")
+            lambda: self.ask("select sync_state from pg_stat_replication") == "quorum\nquorum", 60,
+            "both standbys are synchronous")
         self.ask((HERE / "bank.sql").read_text())
 
     def measure(self, script: str, clients: int, seconds: int) -> float:
@@ -88,7 +91,7 @@ class Postgres:
         return float(percentile(times, 0.99) / 1000)
 
     def cpu_seconds(self) -> list[float]:
-        """Returns the processor time of the primary and the standby, with all their processes."""
+        """Returns the processor time of each server, with all its processes."""
         return [machine.family_cpu_seconds(server.pid) for server in self.servers]
 
     def transfer(self, script: str, clients: int, seconds: int) -> float:

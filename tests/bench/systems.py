@@ -315,7 +315,7 @@ def prepare():
     build(ROOT / "deploy" / "configure", "release", BIN, "-U*ROCKSDB*",
           f"-DCMAKE_PREFIX_PATH={rocksdb}")
     build("cmake", "--build", BIN, "--target", "test-clock", "test-disk", "chaos-relay",
-          *(f"quorate-bench-{name}" for name in tools()))
+          "bench-bank", *(f"quorate-bench-{name}" for name in tools()))
     unpack_release()
 
 

@@ -38,6 +38,7 @@ static struct {
     const struct workload *workload;
     enum level level;
     unsigned ports[PORTS_MAX], port_count, clients, keys, seconds, patience_ms, ramp_ms, accounts;
+    unsigned count;
     bool is_uniform, is_sequential, is_keyed, is_spread, is_poor;
     const char *command, *prefix, *fee, *settlement;
 } options = {.dialect = &quorate_dialect,
@@ -53,7 +54,7 @@ static struct {
     struct judge *judge;
     struct client *clients;
     uint64_t now, start, end;
-    uint32_t next_key, busy;
+    uint32_t next_key, busy, begun;
     struct samples all, writes;
     uint64_t conflicts, failed, applied, short_pages, last_write, pause;
     int failed_status;
@@ -121,6 +122,8 @@ static void begin_operation(struct client *client)
 
     if (is_over())
         return;
+    if (++run.begun == options.count)
+        run.end = run.now;
     client->key = choose_key();
     name_key(client->name, client->key);
     if (step == STEP_LIST) {
@@ -284,7 +287,8 @@ static void report(void)
 {
     const struct findings found = judge_findings(run.judge);
 
-    printf("{\"requests\": %zu, \"us\": %llu, ", run.all.count, options.seconds * SECOND / 1000);
+    printf("{\"requests\": %zu, \"us\": %" PRIu64 ", ", run.all.count,
+           (run.end - run.start) / 1000);
     samples_print(&run.all);
     printf(", \"writes\": {");
     samples_print(&run.writes);
@@ -314,6 +318,7 @@ static const struct argp_option argp_options[] = {
     {"poor", 'o', 0, 0, "Quorate: a transfer is refused if its payer would owe more than 1", 0},
     {"keyed", 'i', 0, 0, "Quorate: writes have an Idempotency-Key", 0},
     {"seconds", 's', "N", 0, "to measure (1)", 0},
+    {"count", 'N', "N", 0, "end earlier, when this many operations have begun", 0},
     {"ramp", 'r', "MS", 0, "not measured; the clients begin during its first half (0)", 0},
     {"patience", 't', "MS", 0, "after which a client gives up (30000)", 0},
     {"command", 'x', "JSON", 0, "MongoDB: only print the reply to this", 0},
@@ -379,6 +384,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.keys = number(value);
     else if (key == 's')
         options.seconds = number(value);
+    else if (key == 'N')
+        options.count = number(value);
     else if (key == 't')
         options.patience_ms = number(value);
     else if (key == 'u')
