@@ -282,6 +282,22 @@ TEST(missing_nodes_are_named)
     assert_true(body_has("Missing: node-2."));
 }
 
+TEST(an_unknown_outcome_never_says_that_nothing_happened)
+{
+    static const enum quo_status refusals[] = {QUO_BUSY, QUO_DISK_FULL, QUO_UNAVAILABLE};
+
+    for (size_t i = 0; i < QUO_COUNT(refusals); i++) {
+        struct quo_response res = response(QUO_VERDICT_REFUSED);
+
+        res.refusal = refusals[i];
+        res.outcome = QUO_UNKNOWN;
+        answer_to(operation(QUO_METHOD_PUT), res);
+        assert_int_equal(answer.status, 504);
+        assert_true(body_has("a replica"));
+        assert_false(body_has("othing was"));
+    }
+}
+
 TEST(late_answers_lead_somewhere)
 {
     static const struct {
