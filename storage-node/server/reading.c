@@ -84,7 +84,9 @@ enum quo_status quo_read_now(struct quo_server *server, struct quo_slice key, bo
     enum quo_status promise_status = QUO_NOT_FOUND, record_status = QUO_NOT_FOUND;
     if (promises && !quo_store_lacks(store, QUO_FAMILY_PROMISE, key))
         promise_status = store->ops->get(store, QUO_FAMILY_PROMISE, key, &promise);
-    if (promise_status == QUO_OK || promise_status == QUO_NOT_FOUND)
+    if (quo_note_filter_lacks(server, key))
+        quo_count(&server->stats.notes_filtered, 1);
+    else if (promise_status == QUO_OK || promise_status == QUO_NOT_FOUND)
         record_status = store->ops->get(store, QUO_FAMILY_DATA, key, &record);
     return join(server, record_status, &record, promise_status, &promise, ret);
 }

@@ -55,13 +55,15 @@ bool quo_holes_has_healable(const struct quo_server *server)
 
 /* The trees still include the lost records. They are rebuilt when the partition has no hole
  * left. */
-static void invalidate_trees_in_hole(struct quo_server *server, const struct quo_lost *lost)
+static void invalidate_partitions_in_hole(struct quo_server *server, const struct quo_lost *lost)
 {
     uint32_t last = lost->hi_len >= 2 ? quo_get_u16(lost->hi) : UINT16_MAX;
     uint32_t first = lost->lo_len >= 2 ? quo_get_u16(lost->lo) : 0;
-    for (uint32_t i = first;
-         server->background->trees != NULL && i <= last && i < server->partition_count; i++)
-        quo_trees_invalidate_on_failure(server, i);
+    for (uint32_t i = first; i <= last && i < server->partition_count; i++) {
+        quo_note_scan_on_hole(server, i);
+        if (server->background->trees != NULL)
+            quo_trees_invalidate_on_failure(server, i);
+    }
 }
 
 /* Bounds that are longer than any storage key are shortened in a way that widens the hole. */
@@ -113,7 +115,7 @@ static void register_new_hole(struct quo_hole_watcher *watcher, uint64_t id,
     lost->next = server->holes;
     server->holes = lost;
     quo_server_note_missing_promises(server);
-    invalidate_trees_in_hole(server, lost);
+    invalidate_partitions_in_hole(server, lost);
     quo_count(&server->stats.holes, 1);
 }
 

@@ -48,7 +48,7 @@ struct harness {
     struct quo_server *server;
     struct quo_transport *mesh; /* none unless the test sets it before the start */
     struct quo_map *map;
-    uint64_t memory_max;
+    uint64_t memory_max, note_filter_bytes;
     const struct quo_overload_limits *limits;
     bool fixed_replicas;
     bool keeps_changes;
@@ -248,6 +248,7 @@ static inline enum quo_status server_open(struct harness *h, char *why, size_t w
         .replica = SELF,
         .map = h->map,
         .memory_max = h->memory_max,
+        .note_filter_bytes = h->note_filter_bytes,
         .limits = h->limits,
         .fixed_replicas = h->fixed_replicas,
         .keeps_changes = h->keeps_changes,
