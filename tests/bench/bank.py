@@ -20,7 +20,7 @@ from distance import check_books
 from distance_rows import RECORDS, Result, count_failed
 from peers import Etcd, program_of
 from places import read_balances
-from report import blur, markdown_table
+from report import markdown_table
 from systems import BIN, NAMESPACES, prepare, quorate_cluster
 
 CLIENTS = 64
@@ -140,7 +140,7 @@ class Proxies:
 
     def find_fault(self, measured: list[Result]) -> str | None:
         case, failed = self.case, count_failed(self.results)
-        if case.deletes_notes and median(measured, "deleted") < 0.9 * median(measured, "written"):
+        if case.deletes_notes and mean(measured, "deleted") < 0.9 * mean(measured, "written"):
             return "fewer notes were deleted than written"
         return check_books(read_balances(self.addresses()[0], PREFIX),
                            case.fee and PREFIX + case.fee,
@@ -182,8 +182,9 @@ def transfer_in_postgres(theirs: postgres.Postgres, case: Case, clients: int, se
     return {"per_second": rate, **costs(before, theirs.cpu_seconds(), max(rate * seconds, 1))}
 
 
-def median(results: list[Result], name: str) -> float:
-    return float(statistics.median(one[name] for one in results))
+def mean(results: list[Result], name: str) -> float:
+    """A median would leave out the compactions, which fall into few of the rounds."""
+    return float(statistics.mean(one[name] for one in results))
 
 
 def measure_turns(builds: dict[str, Proxies], theirs: postgres.Postgres | None, case: Case,
@@ -242,14 +243,16 @@ def measure_etcd(cases: list[Case], seconds: int) -> dict[Case, str]:
 
 
 def cells(results: list[Result], *names: str, digits: int = 0) -> list[str]:
-    return [f"{median(results, name):,.{digits}f}" if results else "" for name in names]
+    return [f"{mean(results, name):,.{digits}f}" if results else "" for name in names]
 
 
 def ratio(first: list[Result], second: list[Result], name: str) -> str:
+    """Returns the ratio of the means, and its range over the rounds."""
     if not second:
         return ""
-    return (blur(*([one[name] for one in side] for side in (first, second)))
-            or f"{median(first, name) / max(median(second, name), 1):.2f}")
+    rounds = [ours[name] / max(theirs[name], 1) for ours, theirs in zip(first, second)]
+    return (f"{mean(first, name) / max(mean(second, name), 1):.2f} "
+            f"({min(rounds):.2f} to {max(rounds):.2f})")
 
 
 def print_tables(measured: dict[Case, dict[str, list[Result]]], etcd: dict[Case, str]) -> None:
@@ -257,7 +260,7 @@ def print_tables(measured: dict[Case, dict[str, list[Result]]], etcd: dict[Case,
     print(markdown_table(
         ["per second", "Quorate", "CPU µs", "busiest", "p99 ms", "PostgreSQL", "CPU µs", "busiest",
          "ratio", "etcd"],
-        [[case.name, *cells(found[OURS], *speed), f"{median(found[OURS], 'p99_us') / 1000:.0f}",
+        [[case.name, *cells(found[OURS], *speed), f"{mean(found[OURS], 'p99_us') / 1000:.0f}",
           *cells(found["PostgreSQL"], *speed),
           ratio(found[OURS], found["PostgreSQL"], "per_second"), etcd.get(case, "")]
          for case, found in measured.items()], True), end="\n\n")

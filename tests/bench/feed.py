@@ -266,7 +266,7 @@ def measure_row(site: Site, theirs: postgres.Postgres, row: Row,
 def compare(site: Site, rows: list[Row], arguments: argparse.Namespace) -> None:
     if not postgres.PROGRAMS:
         raise SystemExit("PostgreSQL is missing: apt install postgresql")
-    theirs = postgres.Postgres()
+    theirs = postgres.Postgres(standbys=1)
     try:
         theirs.start()
         fill_postgres(theirs, arguments.authors)

@@ -1,4 +1,4 @@
-"""Debian's PostgreSQL with two standbys, for `run --bank`, `--feed` and `--flood`."""
+"""Debian's PostgreSQL with its standbys, for `run --bank`, `--feed` and `--flood`."""
 import os
 import pathlib
 import re
@@ -21,11 +21,11 @@ SERVERS = ("primary", "standby-1", "standby-2")
 
 
 class Postgres:
-    def __init__(self, disks: dict[str, Disk] | None = None) -> None:
+    def __init__(self, disks: dict[str, Disk] | None = None, standbys: int = 2) -> None:
         """`disks` has one for each of SERVERS, if they are not to share the usual one."""
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="postgres-"))
         self.disks = disks or dict.fromkeys(SERVERS, Disk(self.folder, {}))
-        self.ports = quorate_cluster.Ports()
+        self.standbys, self.ports = SERVERS[1:1 + standbys], quorate_cluster.Ports()
         self.port, self.servers = self.ports.take(), list[subprocess.Popen[bytes]]()
         self.address = ("-h", "127.0.0.1", "-p", self.port, "-U", "bank")
 
@@ -64,12 +64,12 @@ class Postgres:
         self.call("initdb", "--no-sync", "-U", "bank", "-A", "trust", self.data("primary"))
         self.serve("primary", self.port, "--synchronous_standby_names=ANY 1 (*)")
         quorate_cluster.wait_until(self.is_ready, 60, "PostgreSQL is ready")
-        for name in SERVERS[1:]:
+        for name in self.standbys:
             self.call("pg_basebackup", *self.address, "-R", "-c", "fast", "-D", self.data(name))
             self.serve(name, self.ports.take())
         quorate_cluster.wait_until(
-            lambda: self.ask("select sync_state from pg_stat_replication") == "quorum\nquorum", 60,
-            "both standbys are synchronous")
+            lambda: self.ask("select sync_state from pg_stat_replication").split()
+            == ["quorum"] * len(self.standbys), 60, "the standbys are synchronous")
         self.ask((HERE / "bank.sql").read_text())
 
     def measure(self, script: str, clients: int, seconds: int) -> float:

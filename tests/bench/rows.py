@@ -15,8 +15,8 @@ import generators
 import transfers
 from peers import Etcd, MongoDB, Redis
 from row import Row
-from systems import (BIN, HERE, ROOT, TAG, VALUE_BYTES, EarlierRelease, Quorate, fill, http_request,
-                     path_of, quorate_cluster, tools, value, write_requests)
+from systems import (BIN, HERE, LAST, ROOT, TAG, VALUE_BYTES, EarlierRelease, Quorate, fill,
+                     http_request, path_of, quorate_cluster, tools, value, write_requests)
 from ycsb_rows import pause_rows, ycsb_rows
 
 CONNECTIONS = 64
@@ -40,7 +40,7 @@ QUORATE = "quorate"
 SYSTEMS = {
     QUORATE: lambda name: Quorate(name, memory="auto"),
     "91574d1": EarlierRelease,
-    "0.5.0": lambda name: EarlierRelease(name, memory="auto"),
+    LAST: lambda name: EarlierRelease(name, memory="auto"),
     "null engine": lambda name: Quorate(name, engine="null"),
     "etcd": Etcd,
     "redis": Redis,
@@ -60,7 +60,7 @@ SYSTEMS = {
        for count in NODE_COUNTS},
     **{f"{count:,} keys": lambda name: Quorate(name) for count in KEY_COUNTS},
 }
-PEERS = ("etcd", "mongodb", "redis", "91574d1", "0.5.0")
+PEERS = ("etcd", "mongodb", "redis", "91574d1", LAST)
 
 
 def closed(name, requests, connections=CONNECTIONS, expect=2, tls=False):

@@ -24,7 +24,7 @@ os.environ.setdefault("QUORATE_BIN", str(ROOT / "build" / "bench"))
 import cluster as quorate_cluster  # noqa: E402
 import releases  # noqa: E402
 
-BIN = quorate_cluster.BIN
+BIN, LAST = quorate_cluster.BIN, releases.LAST
 VALUE_BYTES = 100
 FILL_CONNECTIONS, FILL_BATCH, FILL_BYTES = 64, 50, 1 << 22  # at most so much under way
 # Those that deploy/quickstart makes, and one more.

@@ -7,9 +7,10 @@ from typing import Any, Callable, Iterator
 
 import generators
 from row import Context, Row
+from systems import LAST
 
 WORKLOADS = "ABCF"
-LEVELS = {"quorate": ("strong", "eventual"), "0.5.0": ("strong", "eventual"),
+LEVELS = {"quorate": ("strong", "eventual"), LAST: ("strong", "eventual"),
           "etcd": ("strong", "eventual"), "mongodb": ("strong", "majority", "eventual"),
           "redis": ("strong", "eventual")}
 # Of a measurement in which a member fails: long enough for another one to take over.
