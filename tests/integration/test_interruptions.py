@@ -28,7 +28,6 @@ from traffic.step_relay import StepRelay
 KINDS, BACKUPS = ("mixed", "lww", "cas"), 8
 # SIGHUP stands for Ctrl-C on ssh, which only closes the command's output.
 ENDS = [signal.SIGKILL, signal.SIGINT, signal.SIGTERM, signal.SIGHUP]
-BESIDE_CLIENTS = ("--merge", "--only-missing")
 
 
 def interrupt(run: "subprocess.Popen[str]", how: int) -> None:
@@ -178,15 +177,15 @@ class TwoRestores(ClusterTest):
         run_command(self.proxy, "backup", saved, f"--namespace={name}", status=0)
         self.words = ["restore", saved, f"--prefix={self.prefix}"]
 
-    def begin_held_up(self, *options: str,
-                      at: bytes = b"GET /livez") -> "subprocess.Popen[str]":
+    def begin_held_up(self, *options: str, at: bytes = b"GET /livez",
+                      machine: str = "") -> "subprocess.Popen[str]":
         """Returns a restore that has compared, and whose first such request since is held up."""
         def hold(request: bytes) -> None:
             if request.startswith(at) and any(home.glob("quorate/fences/*")):
                 is_held.set()
                 self.may_go_on.wait()
 
-        home = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+        home = self.folder / (machine or tempfile.mkdtemp(dir=self.folder))
         self.relay: Any = StepRelay(self, self.proxy.http_port)
         is_held, self.relay.before = threading.Event(), hold
         self.may_go_on.clear()
@@ -197,69 +196,34 @@ class TwoRestores(ClusterTest):
         wait_until(is_held.is_set, 60, "it is about to write")
         return run
 
-    def assert_gives_way(self, first: "subprocess.Popen[str]", name: str, status: int = 1) -> None:
+    def assert_gives_way(self, first: "subprocess.Popen[str]", name: str) -> None:
         before = read_cluster(self.q, [name])
         first.send_signal(signal.SIGCONT)
         self.may_go_on.set()
-        self.assertRegex(first.communicate()[0], "writes nothing more|has left alone")
-        self.assertEqual((first.returncode, read_cluster(self.q, [name])), (status, before))
+        self.assertIn("writes nothing more", first.communicate()[0])
+        self.assertEqual((first.returncode, read_cluster(self.q, [name])), (1, before))
 
     def freeze(self, *options: str, **place: Any) -> "subprocess.Popen[str]":
         (first := self.begin_held_up(*options, **place)).send_signal(signal.SIGSTOP)
         time.sleep(1)
         return first
 
-    def overtake(self, hold_up: Callable[..., "subprocess.Popen[str]"], **place: Any) -> None:
-        for name, options in ("cache", ""), ("bank", ""), ("default", "--merge"), \
-                ("bank", "--replace -y"), ("social", "--only-missing"):
-            with self.subTest(name=name, options=options):
-                self.lose_keys(name)
-                first = hold_up(*options.split(), **place)
-                run_command(self.proxy, *self.words, status=0)
-                self.q.put(name, f"{self.prefix}0", "new")
-                self.q.delete(name, f"{self.prefix}1")
-                self.assert_gives_way(first, name, 3 if options in BESIDE_CLIENTS else 1)
-
     def test_a_frozen_one_undoes_no_write_or_delete(self) -> None:
-        self.overtake(self.freeze)
+        for name, options in ("cache", ""), ("default", "--merge"), ("bank", "--replace -y"), \
+                ("social", "--only-missing"):
+            self.lose_keys(name)
+            first = self.freeze(*options.split())
+            run_command(self.proxy, *self.words, status=0)
+            self.q.put(name, f"{self.prefix}0", "new")
+            self.q.delete(name, f"{self.prefix}1")
+            self.assert_gives_way(first, name)
 
-    def test_a_request_that_is_on_its_way_undoes_no_write_or_delete(self) -> None:
-        self.overtake(self.begin_held_up, at=b"POST /v1/batch")
-
-    def test_after_a_short_pause_a_merge_leaves_alone_only_what_was_written(self) -> None:
-        keys = [f"{self.prefix}{number}" for number in range(20)]
-        self.q.add_elements("social", self.prefix, ["kept", "removed"])
-        for option in BESIDE_CLIENTS:
-            self.lose_keys("social", len(keys))
-            self.q.delete_set("social", self.prefix)
-            first = self.freeze(option)
-            self.q.put("social", keys[0], "new")
-            self.q.add_elements("social", self.prefix, ["removed"])
-            self.q.remove_elements("social", self.prefix, ["removed"])
-            first.send_signal(signal.SIGCONT)
-            self.may_go_on.set()
-            self.assertIn("has left alone", first.communicate()[0])
-            self.assertEqual([self.q.get("social", key).text for key in keys],
-                             ["new"] + ["old"] * 19)
-            self.assertEqual((first.returncode, list(self.q.elements("social", self.prefix))),
-                             (3, ["kept"]))
-            self.q.add_elements("social", self.prefix, ["removed"])
-
-    def test_one_that_never_pauses_undoes_no_change_to_a_collection(self) -> None:
-        """The entries go first, so the set's line is still to come when the client removes."""
-        for _ in range(12):
-            self.q.append("social", self.prefix, "x" * 1_000_000)
-        self.q.add_elements("social", self.prefix, ["kept", "removed"])
-        self.back_up("social")
-        self.q.delete_timeline("social", self.prefix)
-        self.q.delete_set("social", self.prefix)
-        first = self.begin_held_up(at=b"POST /v1/timelines")
-        self.q.add_elements("social", self.prefix, ["removed"])
-        self.q.remove_elements("social", self.prefix, ["removed"])
-        time.sleep(0.3)
-        self.may_go_on.set()
-        self.assertIn("somebody else has written the element", first.communicate()[0])
-        self.assertEqual(list(self.q.elements("social", self.prefix)), [])
+    def test_a_merge_that_was_frozen_for_long_gives_way_to_a_single_write(self) -> None:
+        self.lose_keys("cache", 20)
+        first = self.freeze("--merge")
+        self.q.put("cache", f"{self.prefix}0", "new")
+        time.sleep(4.5)
+        self.assert_gives_way(first, "cache")
 
     def test_a_frozen_one_resets_no_counter(self) -> None:
         self.q.add("social", self.prefix, 5)
@@ -277,6 +241,16 @@ class TwoRestores(ClusterTest):
         first.send_signal(signal.SIGCONT)
         self.may_go_on.set()
         self.assertEqual((first.wait(), self.q.get("cache", f"{self.prefix}0").text), (0, "old"))
+
+    def test_a_request_that_is_on_its_way_overwrites_nothing(self) -> None:
+        """Where there are no conditions, only a repetition on the same machine can wait for it."""
+        for name, machine in ("bank", ""), ("cache", "second"):
+            self.lose_keys(name)
+            first = self.freeze(*["--timeout=6"] * bool(machine), at=b"POST /v1/batch",
+                                machine=machine)
+            run_command(self.proxy, *self.words, status=0)
+            self.q.put(name, f"{self.prefix}0", "new")
+            self.assert_gives_way(first, name)
 
     def test_a_slow_one_ends_once_another_is_ahead(self) -> None:
         self.lose_keys("cache", 10_000)
@@ -296,20 +270,20 @@ class TwoRestores(ClusterTest):
         self.q.add("social", self.prefix, 1)
         self.assert_gives_way(first, "social")
 
-    def test_clients_are_not_taken_for_another_restore(self) -> None:
-        """A client that fills a cache writes the very value that the backup has."""
-        for name, option in zip(("cache", "bank"), BESIDE_CLIENTS):
+    def test_clients_of_a_slow_cluster_are_not_taken_for_another_restore(self) -> None:
+        for name, option, value in ("bank", "--only-missing", "new"), ("cache", "--merge", "old"):
             with self.subTest(option):
                 self.lose_keys(name, 20)
                 with gzip.open(f"{self.words[1]}/{name}.ndjson.gz") as lines:
-                    *_, sampled = (json.loads(line)["key"] for line in lines
-                                   if self.prefix.encode() in line)
+                    *_, changed, sampled = (json.loads(line)["key"] for line in lines
+                                            if self.prefix.encode() in line)
                 run = self.begin_held_up(option, at=b"GET /v1/changes")
-                time.sleep(2)
+                time.sleep(5.5)
+                self.q.put(name, changed, "new")
                 self.q.put(name, sampled, "old")
                 self.may_go_on.set()
                 self.assertRegex(run.communicate()[0], "(?m)^restored")
-                self.assertEqual(run.returncode, 0)
+                self.assertEqual((run.returncode, self.q.get(name, changed).text), (0, value))
 
     def test_each_end_has_its_status_and_a_repetition_brings_back_what_is_missing(self) -> None:
         self.lose_keys("cache")

@@ -35,8 +35,7 @@ class Item(Dict[str, Any]):
     this line's answer, and yields the line that has to follow, or None. `refusal` is the last one
     that it got, and `is_in_doubt` says that it may have taken effect and must not be sent again.
     A step has the line that it serves as its `origin`. A restore notes whether a line `was_sent`,
-    whether it `is_midway` through steps that write, and whether it `may_overwrite` the key that it
-    has found."""
+    and whether it `may_overwrite` the key that it has found."""
 
     line = size = 0
     group = ""
@@ -44,7 +43,7 @@ class Item(Dict[str, Any]):
     steps: Any = None
     refusal: Optional[Refused] = None
     origin: "Optional[Item]" = None
-    is_in_doubt = was_sent = is_midway = may_overwrite = False
+    is_in_doubt = was_sent = may_overwrite = False
 
     def is_refused(self) -> bool:
         """Returns whether the cluster has refused it for a reason that does not pass by itself."""

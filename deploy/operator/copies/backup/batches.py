@@ -4,8 +4,7 @@ import json
 import re
 import urllib.parse
 from concurrent.futures import Future
-from itertools import islice
-from typing import Dict, Iterator, List, Optional, Tuple
+from typing import Dict, List, Optional, Tuple
 
 from cluster.client import Client, Refused, until_refused
 from cluster.connections import Connections
@@ -15,7 +14,6 @@ from tables.lines import key_of
 
 NDJSON = {"Content-Type": "application/x-ndjson"}
 PATHS = {"counter": "counters", "entries": "timelines", "elements": "sets"}
-KEYS_AT_ONCE = 16  # Their values come along, and may be large.
 
 
 def find(client: Client, target: str) -> Optional[Tuple[http.client.HTTPMessage, bytes]]:
@@ -56,21 +54,20 @@ def take_answer(client: Client, line: Document, answer: Document) -> Optional[Do
     return None
 
 
-def read_write_times(connections: Connections, namespace: str, keys: Iterator[bytes]) \
-        -> Iterator[Tuple[bytes, float]]:
-    """Yields each key with the time of its last write or delete, or 0 if the cluster has no trace
-    of it. Only the receipt of a read tells the time of a delete."""
+def read_write_times(connections: Connections, namespace: str, keys: List[bytes]) -> List[float]:
+    """Returns when each key was last written or deleted, or 0 if the cluster has no trace of it.
+    Only the receipt of a read tells the time of a delete."""
+    lines = [dump({"op": "get", "ns": namespace, "level": "quorum", "timeout": "20s",
+                   **text_or_base64(key, "key", "key-base64")}).encode() for key in keys]
+
     def read(client: Client) -> List[float]:
-        lines = [dump({"op": "get", "ns": namespace, "level": "quorum", "timeout": "20s",
-                       **text_or_base64(key, "key", "key-base64")}).encode() for key in some]
         times = []
         for answer in parse_all(post_lines(client, lines)[:-1]):
             take_answer(client, {"op": "get"}, answer)
             version = re.search("version=(.*)", answer.get("consistency-receipt", ""))
             times.append(time_of_etag(answer.get("etag") or (version[1] if version else "")))
         return times
-    while some := list(islice(keys, KEYS_AT_ONCE)):
-        yield from zip(some, connections.call(read))
+    return connections.call(read)
 
 
 def submit_reads(connections: Connections, lines: List[bytes]) \

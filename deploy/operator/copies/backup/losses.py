@@ -9,6 +9,7 @@ restarted, a history may end although nothing was lost. The status fails only fo
 import contextlib
 import sqlite3
 from collections import Counter
+from itertools import islice
 from typing import NamedTuple, Optional
 
 from cluster.client import Failure, Refused
@@ -25,6 +26,7 @@ from copies.directory.index import KEY, Index
 from terminal.progress import quantity
 
 TOMBSTONE_SECONDS = 18 * 3600  # By default, nodes keep a delete for a day.
+READS_AT_ONCE = 32
 
 
 class Loss(NamedTuple):
@@ -80,8 +82,12 @@ def has_gone_back(connections: Connections, name: str, keys: Index, before: str,
     been written since the first, as after `quorate recover`: a client would have left a later
     version, or a tombstone."""
     has_tombstones = read_time(after) - read_time(before) < TOMBSTONE_SECONDS
-    times = read_write_times(connections, name, (subject.name for subject, _ in keys))
-    return any(seconds < read_time(before) and (seconds or has_tombstones) for _, seconds in times)
+    left = (subject.name for subject, _ in keys)
+    while some := list(islice(left, READS_AT_ONCE)):
+        if any(seconds < read_time(before) and (seconds or has_tombstones)
+               for seconds in read_write_times(connections, name, some)):
+            return True
+    return False
 
 
 def is_loss_certain(connections: Connections, name: str, old: Archive, new: Archive) -> bool:

@@ -3,9 +3,6 @@
 A request that got no answer may still arrive, however late. So each write carries `not-after`, a
 moment some seconds ahead. After one whose outcome is unknown, all further writes wait for that
 moment, and carry it as `not-before`. A file passes the moment on to the next run.
-
-A restore's writes are valid only briefly, because its next run may be on another machine
-(overtaking.py).
 """
 import contextlib
 import fcntl
@@ -27,7 +24,6 @@ from terminal.progress import warn
 
 # A write may take this share of --timeout at first. That doubles whenever it is too short.
 WINDOW_SHARE, WINDOW_MAX = 1 / 3, 300.0
-BRIEF_SECONDS = 1.0  # A restore begins with this window instead.
 # After this time even a slow proxy's versions are later. Dropping `not-before` then lets a counter
 # be deleted while a replica is down.
 FORGET_SECONDS = 60.0
@@ -53,17 +49,15 @@ class Fence:
     its block ends without an error, nothing that was given up can take effect any more."""
 
     def __init__(self, connections: Connections, path: Optional[pathlib.Path],
-                 earlier: Iterable[pathlib.Path] = (), is_brief: bool = False) -> None:
-        """`earlier` are the files of runs that have ended, and that wrote to other paths.
-        `quiet_at` is a window after the last write, by time.monotonic()."""
+                 earlier: Iterable[pathlib.Path] = ()) -> None:
+        """`earlier` are the files of runs that have ended, and that wrote to other paths."""
         self._connections, self._path = connections, path
         floors = {one: read_floor(one) for one in [*earlier, path] if one}
         self._saved = floors[path] if path else 0.0
         self._source = max(floors, key=floors.__getitem__, default=None)
         # No write that was given up, in this run or an earlier one, has a later `not-after`.
         self._floor = max(floors.values(), default=0.0)
-        self._usual = min(connections.clients[0].timeout * WINDOW_SHARE, WINDOW_MAX)
-        self.window, self.quiet_at = BRIEF_SECONDS if is_brief else self._usual, 0.0
+        self._window = min(connections.clients[0].timeout * WINDOW_SHARE, WINDOW_MAX)
         self._running: List[float] = []
         self._offset: Optional[float] = None
         self.is_supported = True
@@ -113,24 +107,21 @@ class Fence:
         self._saved = seconds
 
     @contextlib.contextmanager
-    def write(self, client: Client, target: str, start: float = 0) -> Iterator[Attempt]:
-        """Wraps one request, whose answer must be read within the block. Its window begins at
-        `start`, or else now."""
+    def write(self, client: Client, target: str) -> Iterator[Attempt]:
+        """Wraps one request, whose answer must be read within the block."""
         floor = self._floor
         self.wait()
         with self._lock:
-            end = round((start or self.now() + 1) + self.window, 3)
-            if end <= floor:
-                raise NotSent("a request that was given up has delayed this one for too long")
+            end = round(self.now() + 1 + self._window, 3)
             if end > self._saved:
-                self._save(end + max(self.window, self._usual) / 2)
+                self._save(end + self._window / 2)
             self._running.append(end)
-            window, floor = self.window, min(floor, self._floor)
+            window, floor = self._window, min(floor, self._floor)
         query = f"not-after={format_seconds(end)}" + \
             (f"&not-before={format_seconds(floor)}" if floor else "")
         separator = "&" if "?" in target else "?"
         attempt = Attempt(target + separator + query if self.is_supported else target)
-        repeats, is_answered, began = client.repeats, False, time.monotonic()
+        repeats, is_answered = client.repeats, False
         try:
             yield attempt
             is_answered = True
@@ -153,10 +144,7 @@ class Fence:
                         any(refused.is_in_doubt for refused in attempt.refusals):
                     self._floor = max(self._floor, end)
                 if any(refused.kind == "too-late" for refused in attempt.refusals):
-                    # Mere doubling would upload a large value many times on a slow line.
-                    needed = min(2 * (time.monotonic() - began), self._usual)
-                    self.window, self._offset = min(max(2 * window, needed), WINDOW_MAX), None
-                self.quiet_at = time.monotonic() + max(BRIEF_SECONDS, min(window, self._usual))
+                    self._window, self._offset = min(2 * window, WINDOW_MAX), None
 
     def _check_release(self, refused: Refused, is_proxy_old: bool) -> None:
         """If an earlier release is in the way, the request is sent again without the fence."""
@@ -184,8 +172,7 @@ def outlast_other_runs(connections: Connections, listed: Dict[str, Any], namespa
 
 
 @contextlib.contextmanager
-def own_fence(connections: Connections, listed: Dict[str, Any], namespace: str,
-              is_brief: bool = False) -> Iterator[Fence]:
+def own_fence(connections: Connections, listed: Dict[str, Any], namespace: str) -> Iterator[Fence]:
     """Makes the fence of a command that has no directory of its own, and whose end lets clients
     write. `listed` is the cluster's list of namespaces. Each run keeps its file in a directory that
     it has locked, so that runs side by side wait only for those that were killed or gave up."""
@@ -201,7 +188,7 @@ def own_fence(connections: Connections, listed: Dict[str, Any], namespace: str,
         except OSError:
             warn(f"{folder} cannot be written, so if this command is killed, wait a minute before "
                  "you run it again. XDG_STATE_HOME names another place.")
-        with Fence(connections, path, earlier if path else [], is_brief) as fence:
+        with Fence(connections, path, earlier if path else []) as fence:
             yield fence
             fence.wait(SKEW_SECONDS)
         for file in earlier[1:]:

@@ -3,12 +3,6 @@
 Most lines go in batches, several at once, but lines for the same key are applied in order. Timeline
 entries that get new ids are sent one by one, in one session, so that they keep their order. A
 request is repeated only if that is safe, and fence.py keeps one that arrives late from doing harm.
-
-An addition to a crdt counter is not fenced while one of its replicas is down. Only its
-Idempotency-Key protects it then, and a sum beyond 2^40 needs the replica back.
-
-An imported entry that was deleted comes back if its file is imported again. Within the retention
-it needs a new Idempotency-Key for that, so one more import after the retention makes a duplicate.
 """
 import contextlib
 import functools
@@ -32,9 +26,8 @@ from cluster.wire import Document, dump, moment, now, text_or_base64
 from copies.backup.batches import NDJSON, find, parse_all, post_lines, take_answer
 from copies.backup.records import ANY_TYPE
 from copies.directory.files import replace_file
-from copies.directory.history import SKEW_SECONDS
-from copies.restore.fence import Attempt, Fence
-from copies.restore.overtaking import Lookout, Spared
+from copies.restore.fence import SKEW_SECONDS, Attempt, Fence
+from copies.restore.overtaking import Lookout
 from tables.lines import DELETIONS, Item, body_of, is_over, key_of
 from tables.rules import AMOUNT_MAX, KEY_MAX
 from terminal.progress import Progress, warn
@@ -203,12 +196,9 @@ class Sender:
         """Returns whether the cluster lets entries keep their ids. The first entry tests that."""
         if self._keeps_ids is None:
             first = Item({**item, "id": item["idempotency-key"]})
-            try:
-                with until_refused("bad-query", "release-too-old"):
-                    self.connections.call(lambda client: self._send_body(client, first))
-                    self._keeps_ids = item.was_sent = True
-            except Spared:  # It will be spared again, and the next entry makes the test.
-                return True
+            with until_refused("bad-query", "release-too-old"):
+                self.connections.call(lambda client: self._send_body(client, first))
+                self._keeps_ids = item.was_sent = True
             if not self._keeps_ids:
                 self._keeps_ids = False
                 warn(f"the entries of {self.name} get new ids and times, because a proxy or node "
@@ -297,16 +287,16 @@ class Sender:
     @contextlib.contextmanager
     def _attempt(self, client: Client, items: List[Item], target: str,
                  is_fenced: bool = True) -> Iterator[Attempt]:
-        """Wraps one request. Its window begins at the lookout's last look, so a pause after that
-        makes it too late."""
-        seen = 0.0
+        """Wraps one request. The lookout is asked first, because that can take longer than the
+        fence allows. It is asked again, because the fence may have made the request wait."""
         if self._lookout:
-            self._fence.wait()
-            seen = self._lookout.check(client, items, self._fence)
-        with self._fence.write(client, target, seen) if is_fenced else \
+            self._lookout.check(client, items, self._fence.now)
+        with self._fence.write(client, target) if is_fenced else \
                 contextlib.nullcontext(Attempt(target)) as attempt:
-            for item in items if self._lookout else []:
-                (item.origin or item).was_sent |= item["op"] != "counter"
+            if self._lookout:
+                self._lookout.check(client, items, self._fence.now)
+                for item in items:
+                    (item.origin or item).was_sent = True
             yield attempt
 
     def _post_batch(self, client: Client, items: List[Item]) -> Tuple[List[bytes], bool]:
@@ -336,9 +326,6 @@ class Sender:
                     item.is_in_doubt = is_unkeyed(item)
             try:
                 answers, is_done = self._post_batch(client, parcel.items)
-            except Spared as spared:
-                parcel.items = spared.rest
-                continue
             except (NotSent, Refused) as failure:
                 for item in parcel.items:
                     item.is_in_doubt &= isinstance(failure, Refused) and failure.is_in_doubt
@@ -379,8 +366,6 @@ class Sender:
         line = Item({**text_or_base64(key_of(item), "key", "key-base64"), **members})
         line.line, line.size, line.steps = item.line, item.size, item.steps
         line.origin = item.origin or item
-        line.origin.is_midway |= item["op"] != "counter" and answer is not None and \
-            "idempotent-replayed" not in answer
         return line
 
     def _handle_existing(self, existing: List[Item]) -> List[Item]:
@@ -488,8 +473,6 @@ class Sender:
                 self._send_body(client, item)
             else:
                 self._send_batch(client, parcel)
-        except Spared:
-            pass
         except Refused as refused:
             if not (self._is_conditional and refused.status == 412):
                 raise
