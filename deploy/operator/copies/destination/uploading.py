@@ -194,7 +194,9 @@ class Upload:
 
     def _describe(self, shelf: Shelf, gone: Set[str]) -> List[Backup]:
         spent, backups = [one for one in shelf.find_ended() if not one.matters()], []
-        own = self._kept.job
+        # If the local backups are gone, only the destination knows the last --copy-keep.
+        own = {option: value for one in shelf.archives.values() if self._kept.is_own(one)
+               for option, value in one.manifest.get("job", {}).items()} | self._kept.job
         for name, archive in shelf.archives.items():
             histories = [one for one in shelf.histories if name in one.backups and one not in spent]
             job = own if self._kept.is_own(archive) else archive.manifest.get("job", own)
