@@ -422,9 +422,9 @@ static void take_item(struct page *p, const struct quo_scan_item *item)
     if (item->is_claimed) /* [O6] */
         candidate->claimed = item->version;
     candidate->entry.record = item->record;
-    if (item->record.len == 0 && item->value_len <= QUO_PAGE_VALUE_MAX &&
-        p->record_max < QUO_PAGE_RECORD_MAX)
-        candidate->entry.left_out = item->version;
+    candidate->entry.stored = item->version;
+    candidate->entry.is_left_out = item->record.len == 0 && item->value_len <= QUO_PAGE_VALUE_MAX &&
+                                   p->record_max < QUO_PAGE_RECORD_MAX;
     p->held += item->record.len;
     p->count++;
 }

@@ -58,11 +58,11 @@ struct quo_page_request {
 struct quo_page_entry {
     struct quo_entry_id id;
     uint32_t value_len;
-    struct quo_slice record; /* empty: too long to be shown in a page */
-    uint64_t expires_ms;     /* UINT64_MAX: never */
-    /* If only the request's `record_max` has kept the record out, this is its version. */
-    struct quo_version left_out;
-    bool needs_claim; /* It has an operation, and was not restored. */
+    struct quo_slice record;   /* empty: too long to be shown in a page */
+    uint64_t expires_ms;       /* UINT64_MAX: never */
+    struct quo_version stored; /* This is the record's version, also if the record is not here. */
+    bool is_left_out;          /* Only the request's `record_max` has kept the record out. */
+    bool needs_claim;          /* It has an operation, and was not restored. */
 };
 
 struct quo_page_answer {

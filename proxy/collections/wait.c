@@ -38,7 +38,7 @@ static void on_timeline_page_read(void *context, const struct quo_page_answer *p
     for (uint32_t i = 0; has_seen && i < page->count; i++) {
         expires_ms = QUO_MIN(expires_ms, page->entries[i].expires_ms);
         w->wait.read_bytes += (uint32_t)page->entries[i].record.len;
-        w->wait.lacks_values |= !quo_version_is_none(page->entries[i].left_out);
+        w->wait.lacks_values |= page->entries[i].is_left_out;
     }
     if (w->wait.record_max != UINT32_MAX)
         w->wait.lacks_values |= w->fitting < w->request.limit;

@@ -314,6 +314,18 @@ class WaitingThroughFailures(ClusterTest):
         answer, _ = self.follow_path(f"{path}?{LONG}", proxy=0, tag=tag)()
         self.assertEqual(answer.json["entries"][0]["value"], "newer")
 
+    def test_a_replaced_entry_is_news_once_however_large_it_is(self):
+        for size in 8000, 66000, 90000:
+            path = f"/v1/timelines/social/{self.prefix}{size}?level=all&timeout=5s"
+            entry = self.client.request("POST", path, body=b"x" * size).json["id"]
+            tag = self.client.request("GET", path).headers["ETag"]
+            self.client.request("POST", f"{path}&id={entry}", body=b"y" * size)
+            for status in 200, 304:
+                answer = self.client.request("GET", f"{path}&wait=100ms",
+                                             headers={"If-None-Match": tag})
+                self.assertEqual(answer.status, status, size)
+                tag = answer.headers["ETag"]
+
     def append(self, path, value):
         """Returns the timeline's ETag."""
         answer = self.client.request("POST", f"{path}?level=quorum&timeout=5s", body=value,

@@ -72,11 +72,11 @@ static struct quo_version timeline_etag(const struct quo_operation *operation,
     for (uint32_t i = 0; i < page->count; i++) {
         const struct quo_page_entry *entry = &page->entries[i];
         uint8_t shown[QUO_VERSION_SIZE + 1] = {0}, flags;
-        struct quo_version version = entry->left_out;
+        struct quo_version version = entry->stored;
         quo_version_encode(entry->id.version, shown);
         /* A wait reads its page without the values, and must arrive at the same ETag. */
-        shown[QUO_VERSION_SIZE] = !quo_version_is_none(entry->left_out) ||
-                                  quo_value_is_shown_in_page(entry->value_len, entry->record);
+        shown[QUO_VERSION_SIZE] =
+            entry->is_left_out || quo_value_is_shown_in_page(entry->value_len, entry->record);
         quo_page_etag_hash_bytes(&tag, shown, sizeof shown);
         if (entry->record.len > 0)
             (void)quo_record_peek(entry->record, &version, &flags);
