@@ -62,7 +62,6 @@ static void start_scan(struct quo_server *server, uint32_t partition)
 {
     struct quo_note_scan *scan = &server->background->note_scan;
 
-    quo_note_filter_reset(server, partition);
     scan->is_active = true;
     scan->is_abandoned = false;
     scan->partition = partition;
@@ -87,7 +86,7 @@ static void start_next_scan(struct quo_server *server)
             continue;
         if (quo_holes_has_any_in_partition(server, partition))
             quo_note_scan_on_hole(server, partition);
-        else
+        else if (quo_note_filter_reset(server, partition))
             start_scan(server, partition);
     }
     server->note_filters.is_any_due = scan->is_active;
@@ -108,7 +107,7 @@ static void end_turn(struct quo_server *server)
 {
     const struct quo_note_scan *scan = &server->background->note_scan;
 
-    if (scan->is_enabled && !scan->is_active && server->note_filters.is_any_due)
+    if (!scan->is_active && server->note_filters.is_any_due)
         start_next_scan(server);
     if (may_read(server) && quo_mono_us(server->env) >= scan->wake_us)
         read_part(server);
@@ -131,7 +130,6 @@ static enum quo_status open_filters(struct quo_server *server,
     (void)why;
     (void)why_size;
     server->note_filters.bytes_left = options->note_filter_bytes;
-    server->background->note_scan.is_enabled = options->note_filter_bytes > 0;
     return QUO_OK;
 }
 

@@ -8,7 +8,6 @@
 struct quo_server;
 
 struct quo_note_scan {
-    bool is_enabled;
     bool is_active;    /* The filter of `partition` is being filled. */
     bool is_reading;   /* `range` is under way. */
     bool is_abandoned; /* That filter was discarded meanwhile. */

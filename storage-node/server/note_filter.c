@@ -86,18 +86,19 @@ void quo_note_filter_discard(struct quo_server *server, uint32_t partition)
                                        .room = RETRY_AFTER_NOTES + filter->notes / 4};
 }
 
-void quo_note_filter_reset(struct quo_server *server, uint32_t partition)
+bool quo_note_filter_reset(struct quo_server *server, uint32_t partition)
 {
     struct quo_note_filter *filter = &server->partitions[partition].notes;
-    const uint64_t words = QUO_MAX(2 * filter->notes / NOTES_PER_WORD, (uint64_t)WORDS_LEAST);
+    const uint64_t count = QUO_MAX(2 * filter->notes / NOTES_PER_WORD, (uint64_t)WORDS_LEAST);
 
     quo_note_filter_discard(server, partition);
-    filter->notes = 0;
-    filter->room = words * NOTES_PER_WORD;
-    if (words <= UINT32_MAX && words * sizeof *filter->words <= server->note_filters.bytes_left)
-        filter->words = calloc(words, sizeof *filter->words);
-    if (filter->words == NULL)
-        return;
-    filter->word_count = (uint32_t)words;
-    server->note_filters.bytes_left -= words * sizeof *filter->words;
+    if (count > UINT32_MAX || count * sizeof(uint64_t) > server->note_filters.bytes_left)
+        return false;
+    uint64_t *words = calloc(count, sizeof *words);
+    if (words == NULL)
+        return false;
+    *filter = (struct quo_note_filter){
+        .words = words, .word_count = (uint32_t)count, .room = count * NOTES_PER_WORD};
+    server->note_filters.bytes_left -= count * sizeof *words;
+    return true;
 }

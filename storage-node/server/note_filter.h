@@ -35,8 +35,8 @@ void quo_note_filter_count_drop(struct quo_server *server, struct quo_slice key)
 bool quo_note_filter_lacks(const struct quo_server *server, struct quo_slice key);
 
 /* Replaces the partition's filter by an empty and incomplete one, with room for twice as many notes
- * as it has. If that does not fit into the memory, there is none. */
-void quo_note_filter_reset(struct quo_server *server, uint32_t partition);
+ * as it has. Returns false if that does not fit into the memory, and then there is none. */
+bool quo_note_filter_reset(struct quo_server *server, uint32_t partition);
 /* Frees the partition's filter. Another one is due when some more notes have been written. */
 void quo_note_filter_discard(struct quo_server *server, uint32_t partition);
 

@@ -23,8 +23,8 @@ class Notes(unittest.TestCase):
             "POST", "/v1/batch?atomic=1", "\n".join(map(json.dumps, lines)),
             {"Content-Type": "application/x-ndjson", "Idempotency-Key": f'"transfer-{number}"'})
         self.assertEqual(answer.status, 200, answer)
-        return [(line["value"], line["etag"]) for line in map(json.loads,
-                                                              answer.body.splitlines()[:2])]
+        return [(line["document"], line["etag"])
+                for line in map(json.loads, answer.body.splitlines()[:2])]
 
     def pay_more(self, count=TRANSFERS):
         self.answers += [self.pay(len(self.answers) + number) for number in range(count)]

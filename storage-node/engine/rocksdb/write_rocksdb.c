@@ -13,7 +13,7 @@
 /* See is_much_smaller(). */
 #define SHRINK_FACTOR 4u
 #define SHRINK_BYTES_LEAST 256u
-/* See quo_rocks_outdate(). This much may stay on the disk when notes are no longer written. */
+/* See quo_rocks_outdate(). When notes are no longer written, deleted ones count after this much. */
 #define NEW_NOTE_BYTES_MAX (UINT64_C(16) << 20)
 
 struct quo_batch {
