@@ -153,10 +153,11 @@ TEST(a_page_shows_values_as_what_they_are)
          record("application/json; charset=utf-8", quo_slice_of("{\"a\":1}")),
          UINT64_MAX,
          {0},
+         false,
          false},
-        {id, 3, record("text/plain", quo_slice_of("a\"\n")), UINT64_MAX, {0}, false},
-        {id, 2, record("", quo_slice("\xff\0", 2)), UINT64_MAX, {0}, false},
-        {id, 65537, record("", quo_slice_of("as if it were so long")), 86400001, {0}, false},
+        {id, 3, record("text/plain", quo_slice_of("a\"\n")), UINT64_MAX, {0}, false, false},
+        {id, 2, record("", quo_slice("\xff\0", 2)), UINT64_MAX, {0}, false, false},
+        {id, 65537, record("", quo_slice_of("as if it were so long")), 86400001, {0}, false, false},
     };
     struct quo_page_answer page = {
         .verdict = QUO_VERDICT_FOUND,
@@ -200,14 +201,21 @@ TEST(a_page_shows_values_as_what_they_are)
 TEST(a_page_is_text_whatever_was_stored)
 {
     const struct quo_page_entry entries[] = {
-        {id, 1, record("a/b; name=caf\xe9", quo_slice_of("x")), UINT64_MAX, {0}, false},
-        {id, 5, record("application/json", quo_slice_of("\"\xc0\xaf\"")), UINT64_MAX, {0}, false},
+        {id, 1, record("a/b; name=caf\xe9", quo_slice_of("x")), UINT64_MAX, {0}, false, false},
+        {id,
+         5,
+         record("application/json", quo_slice_of("\"\xc0\xaf\"")),
+         UINT64_MAX,
+         {0},
+         false,
+         false},
         {id,
          4,
          record("application/json", quo_slice_of("\xef\xbb\xbf"
                                                  "1")),
          UINT64_MAX,
          {0},
+         false,
          false},
     };
     const struct quo_page_answer page = {
