@@ -1,4 +1,4 @@
-/* Fills the partitions' filters of notes (server/note_filter.h) from the store, one at a time. */
+/* Fills the partitions' filters of notes (note_filter.h) from the store, one at a time. */
 #ifndef QUORATE_NODE_BACKGROUND_NOTE_FILTERS_H
 #define QUORATE_NODE_BACKGROUND_NOTE_FILTERS_H
 

@@ -5,8 +5,8 @@
  * when it is full, or much too large. Until then it knows nothing, and every note is looked up.
  * api/protocol/store.md has the rules.
  */
-#ifndef QUORATE_NODE_SERVER_NOTE_FILTER_H
-#define QUORATE_NODE_SERVER_NOTE_FILTER_H
+#ifndef QUORATE_NODE_SERVER_NOTE_FILTER_NOTE_FILTER_H
+#define QUORATE_NODE_SERVER_NOTE_FILTER_NOTE_FILTER_H
 
 #include "quorate/base.h"
 

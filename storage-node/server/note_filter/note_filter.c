@@ -1,4 +1,4 @@
-#include "storage-node/server/note_filter.h"
+#include "storage-node/server/note_filter/note_filter.h"
 
 #include <stdlib.h>
 
