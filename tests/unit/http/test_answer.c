@@ -190,6 +190,8 @@ static const char *words_of(enum quo_status refusal)
 {
     if (refusal == QUO_BAD_KIND)
         return "has a namespace bank (id 1) of kind cas, and that of the nodes does not";
+    if (refusal == QUO_DISK_FULL)
+        return "a replica has no room";
     return refusal == QUO_BUSY ? "a limit is reached, or" : quo_status_text(refusal);
 }
 

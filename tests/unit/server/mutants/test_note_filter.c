@@ -27,7 +27,7 @@ static bool is_shown(struct harness *h, uint32_t number)
     return !quo_version_is_none(expect(h, id, QUO_OK)->version);
 }
 
-static void start(struct harness *h, uint64_t bytes)
+static void start_with_budget(struct harness *h, uint64_t bytes)
 {
     harness_prepare(h);
     h->note_filter_bytes = bytes;
@@ -71,7 +71,7 @@ static bool play(uint64_t seed)
     bool is_right = true;
     struct harness h;
 
-    start(&h, budgets[seed % QUO_COUNT(budgets)]);
+    start_with_budget(&h, budgets[seed % QUO_COUNT(budgets)]);
     for (uint32_t step = 0, written = 0; step < 500 && written < NUMBERS && is_right; step++) {
         const int what = rand_r(&chance) % 100;
         if (what < 55) {
@@ -128,7 +128,7 @@ TEST(each_rule_is_needed_for_that)
 TEST(it_grows_with_the_notes_and_comes_back_after_a_restart)
 {
     struct harness h;
-    start(&h, PLENTY);
+    start_with_budget(&h, PLENTY);
     store_notes(&h, 0, 9000); /* A scan reads these in three parts. */
     assert_in_range(count_lookups(&h), 0, 50);
     restart(&h);
@@ -144,7 +144,7 @@ TEST(it_grows_with_the_notes_and_comes_back_after_a_restart)
 TEST(notes_that_outgrow_the_memory_are_looked_up)
 {
     struct harness h;
-    start(&h, 256);
+    start_with_budget(&h, 256);
     store_notes(&h, 0, 1000);
     assert_int_equal(count_lookups(&h), 1000);
     assert_int_equal(h.server->note_filters.bytes_left, 256);
@@ -164,7 +164,7 @@ TEST(dropped_notes_give_their_memory_back)
 {
     struct harness h;
     uint8_t key[32];
-    start(&h, PLENTY);
+    start_with_budget(&h, PLENTY);
     store_notes(&h, 0, 1000);
     for (uint32_t i = 1; i < 1000; i++) {
         quo_group_delete(quo_group_gather(h.server, 0), QUO_FAMILY_DATA,
@@ -182,7 +182,7 @@ static bool is_looked_up_after_damage(void)
 {
     struct harness h;
     uint8_t lo[32], hi[32], key[32];
-    start(&h, PLENTY);
+    start_with_budget(&h, PLENTY);
     store_notes(&h, 0, 10);
     const struct quo_slice dropped = storage_key_of(&h, 20, key);
     assert_true(quo_note_filter_lacks(h.server, dropped));
