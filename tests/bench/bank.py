@@ -227,8 +227,9 @@ def measure_case(case: Case, arguments: argparse.Namespace) -> tuple[dict[str, l
             builds[name] = Proxies(case, folder)
             stack.enter_context(builds[name].cluster)
         results = measure_turns(builds, theirs, case, arguments)
-        return results, [f"{case.name}, {name}: {fault}" for name, ours in builds.items()
-                         if (fault := ours.find_fault(results[name]))]
+        faults = [f"{case.name}, {name}: {fault}" for name, ours in builds.items()
+                  if (fault := ours.find_fault(results[name]))]
+    return results, faults
 
 
 def measure_etcd(cases: list[Case], seconds: int) -> dict[Case, str]:
