@@ -10,7 +10,7 @@ struct quo_server;
 struct quo_note_scan {
     bool is_active;    /* The filter of `partition` is being filled. */
     bool is_reading;   /* `range` is under way. */
-    bool is_abandoned; /* That filter was discarded meanwhile. */
+    bool is_abandoned; /* The filter was discarded during the scan. */
     uint32_t partition;
     uint64_t sequence; /* The groups up to this one have notes that the filter was not told of. */
     uint64_t wake_us;
