@@ -90,16 +90,3 @@ __attribute__((used)) int sync_file_range(int fd, off64_t at, off64_t len, unsig
     QUO_INVARIANT(next != NULL);
     return quo_table_turns_hand_over(next, fd, at, len, flags);
 }
-
-/* RocksDB reserves room for each new log and table, keeping the file's size. That only saves time,
- * so nothing is lost without it. Other callers want to know whether there is room. */
-__attribute__((used)) int fallocate(int fd, int mode, off_t at, off_t len)
-{
-    __typeof__(&fallocate) next;
-
-    if (mode == FALLOC_FL_KEEP_SIZE && are_turns_needed && !QUO_MUTANT(FLOOD_PREALLOCATES))
-        return 0;
-    *(void **)&next = dlsym(RTLD_NEXT, "fallocate");
-    QUO_INVARIANT(next != NULL);
-    return next(fd, mode, at, len);
-}

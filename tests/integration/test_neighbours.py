@@ -64,25 +64,6 @@ class Neighbours(unittest.TestCase):
             self.assertIn(longest_wait, range(MIB // 2, 8 * MIB))
             self.assertGreater(turns_of_tables, 0)
 
-    def test_logs_are_preallocated_except_in_a_flood_beside_a_bank(self):
-        """Time stands, so one write of the bank claims the disk for good. The disk is real."""
-        cluster = self.enterContext(Cluster(
-            namespaces=NAMESPACES, node_settings=f"write_buffer_bytes = {16 * MIB};"))
-        feed, store = cluster.client(namespace="feed"), cluster.nodes[0].data / "store"
-
-        def preallocated_in_next_log():
-            last = max(store.glob("*.log"))
-            while (log := max(store.glob("*.log"))) == last or log.stat().st_size == 0:
-                self.assertEqual(feed.put("k", os.urandom(300000), "level=all").status, 204)
-            return log.stat().st_blocks * 512 - log.stat().st_size
-
-        wait_until(lambda: feed.get("k", "level=all").status == 404, 30, "all nodes answer")
-        with beat.standing():
-            self.assertGreater(preallocated_in_next_log(), MIB // 2)
-            self.assertEqual(cluster.client(namespace="bank").put("k", b"", "level=all").status,
-                             204)
-            self.assertLess(preallocated_in_next_log(), MIB // 2)
-
     def test_uploads_that_begin_together_stay_unread(self):
         """All have arrived, as far as the kernel takes them, before the proxy sees the first."""
         self.start(disk_mb_per_s=1000)

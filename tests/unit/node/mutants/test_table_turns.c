@@ -3,8 +3,6 @@
 #include <pthread.h>
 #include <sched.h>
 #include <stdatomic.h>
-#include <stdio.h>
-#include <sys/stat.h>
 
 #include "quorate/testpoints.h"
 #include "storage-node/table_turns.h"
@@ -100,29 +98,4 @@ TEST(an_error_that_the_kernel_reports_once_reaches_rocksdb)
     quo_table_turns_set_needed(true);
     assert_int_equal(quo_table_turns_hand_over(fail_once, FLUSH, 0, MIB, AS_ROCKSDB), -1);
     assert_int_equal(errno, EIO);
-}
-
-/* Returns whether a new file has blocks after the call. */
-static bool allocates_blocks(int mode)
-{
-    FILE *file = tmpfile();
-    struct stat status;
-
-    assert_non_null(file);
-    assert_int_equal(fallocate(fileno(file), mode, 0, MIB), 0);
-    assert_int_equal(fstat(fileno(file), &status), 0);
-    assert_int_equal(fclose(file), 0);
-    return status.st_blocks > 0;
-}
-
-TEST(only_preallocation_is_left_out_and_only_while_turns_are_needed)
-{
-    quo_table_turns_set_needed(false);
-    assert_true(allocates_blocks(FALLOC_FL_KEEP_SIZE));
-    quo_table_turns_set_needed(true);
-    assert_true(allocates_blocks(0));
-    assert_false(allocates_blocks(FALLOC_FL_KEEP_SIZE));
-    quo_mutant_planted = QUO_MUTANT_FLOOD_PREALLOCATES;
-    assert_true(allocates_blocks(FALLOC_FL_KEEP_SIZE));
-    quo_mutant_planted = QUO_MUTANT_NONE;
 }
