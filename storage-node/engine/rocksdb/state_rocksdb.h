@@ -67,7 +67,6 @@ struct rocks_store {
     struct quo_task commit_task;
     /* Only the loop uses the rest, except that the writer reads `commit` after commit_came. */
     struct quo_commit *commit; /* the commit in progress */
-    uint64_t new_note_bytes;   /* Written notes that no deleted ones have made up for. */
     bool log_broken;           /* an append failed, so this log accepts no more writes */
     struct quo_damage damage;
     struct quo_hole_watcher *watcher; /* or NULL */

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
-#include "quorate/collection.h"
 #include "quorate/record.h"
 #include "storage-node/engine/rocksdb/order_rocksdb.h"
 #include "storage-node/engine/rocksdb/reopen_rocksdb.h"
@@ -13,8 +12,6 @@
 /* See is_much_smaller(). */
 #define SHRINK_FACTOR 4u
 #define SHRINK_BYTES_LEAST 256u
-/* See quo_rocks_outdate(). When notes are no longer written, deleted ones count after this much. */
-#define NEW_NOTE_BYTES_MAX (UINT64_C(16) << 20)
 
 struct quo_batch {
     rocksdb_writebatch_t *native;
@@ -51,24 +48,6 @@ static bool is_much_smaller(size_t size, struct quo_replaced old)
     return !old.has_intent && old.size >= SHRINK_BYTES_LEAST && size <= old.size / SHRINK_FACTOR;
 }
 
-static bool is_note(struct quo_slice key)
-{
-    return key.len >= QUO_STORAGE_KEY_PREFIX &&
-           quo_collection_of(quo_get_u32(key.data + 2)) == QUO_COLLECTION_NOTES;
-}
-
-/* A bank in steady use deletes as many notes as it writes, and the new ones cause the compactions
- * that free the old ones. So deleted notes count only as far as they exceed the new ones. */
-void quo_rocks_outdate(struct quo_store *store, struct quo_slice key, uint64_t bytes)
-{
-    struct rocks_store *s = rocks_of(store);
-
-    if (is_note(key) && s->new_note_bytes >= bytes)
-        s->new_note_bytes -= bytes;
-    else
-        quo_reclaim_count_deleted_bytes(&s->reclaim, QUO_FAMILY_DATA, key, bytes);
-}
-
 static void put_record(struct rocks_store *s, struct quo_batch *batch, struct quo_slice key,
                        struct quo_slice record)
 {
@@ -79,8 +58,6 @@ static void put_record(struct rocks_store *s, struct quo_batch *batch, struct qu
     uint8_t flags;
 
     batch->replaced = (struct quo_replaced){0};
-    if (is_note(key))
-        s->new_note_bytes = QUO_MIN(s->new_note_bytes + key.len + record.len, NEW_NOTE_BYTES_MAX);
     if (!is_large)
         quo_database_put(&s->database, batch->native, QUO_FAMILY_DATA, key, record);
     if (leaves_large)
@@ -161,10 +138,7 @@ void quo_rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
 {
     struct rocks_store *s = rocks_of(store);
 
-    if (family == QUO_FAMILY_DATA)
-        quo_rocks_outdate(store, key, key.len);
-    else
-        quo_reclaim_count_deleted_bytes(&s->reclaim, family, key, key.len);
+    quo_reclaim_count_deleted_bytes(&s->reclaim, family, key, key.len);
     if (s->database.db == NULL)
         batch->incomplete = true;
     else if (family == QUO_FAMILY_DATA)

@@ -14,7 +14,6 @@ void quo_rocks_batch_put(struct quo_store *store, struct quo_batch *batch, enum 
                          struct quo_slice key, struct quo_slice value);
 void quo_rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
                             enum quo_family family, struct quo_slice key);
-void quo_rocks_outdate(struct quo_store *store, struct quo_slice key, uint64_t bytes);
 void quo_rocks_commit(struct quo_store *store, struct quo_commit *commit);
 
 /* Writes a batch that the engine has made itself, and returns whether it is on disk. The caller
