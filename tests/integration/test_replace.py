@@ -175,6 +175,12 @@ class Operator(ClusterTest):
         self.assertIn("in doubt", self.quorate("restore", self.saved, "--replace", "-y", status=1))
         self.assertEqual([self.client.get(key).body for key in ("changed", "added")], [b"new"] * 2)
 
+    def test_a_write_is_noticed_although_its_version_was_promised_before_the_restore(self) -> None:
+        self.quorate("backup", self.saved, "--namespace=bank")
+        self.client.put("busy", b"before", namespace="bank")
+        self.assertIn("a client has just written the key 'busy'", self.answer(
+            b"y\n", meanwhile=lambda: self.client.put("busy", b"meanwhile", namespace="bank")))
+
     def test_settings_change_only_after_the_question(self) -> None:
         self.quorate("put", "cache/long", 200 * "x")
         self.quorate("backup", self.saved, "--namespace=cache")

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """What a chain of backups and a mirror make of each answer from the feed of changes."""
+import base64
 import pathlib
 import sys
 import unittest
@@ -10,7 +11,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"
 
 from cluster.client import Failure, Refused
 from copies.backup.increments import OPEN, SETTLED, SETTLING, ChainBroken, Tracker, settle_all
-from copies.backup.losses import find_loss
+from copies.backup.losses import find_loss, has_gone_back
 from copies.directory.index import KEY, Index, Subject, temporary_database
 from mirror.ledger import State
 from mirror.rounds import PATIENCE, RETRY_FACTOR, Changed, Damaged, Misuse, Rounds
@@ -107,6 +108,16 @@ class Chains(FeedTest):
             with temporary_database() as database:
                 self.assertEqual(bool(find_loss(self.connect(answer), NAMESPACE, backup(running),
                                                 backup(after), database, False)), is_loss, answer)
+
+    def test_a_version_from_just_before_a_backup_proves_no_loss(self):
+        """A later write can have it, from a slow clock, and in kind cas from a promise too."""
+        position = base64.urlsafe_b64encode(bytes(9) + (100_000).to_bytes(6, "big")).decode()
+        for kind, written, is_loss in (("lww", 96, False), ("lww", 94, True),
+                                       ("cas", 91, False), ("cas", 89, True)):
+            with mock.patch("copies.backup.losses.read_write_times", return_value=[written]):
+                self.assertEqual(has_gone_back(None, {"name": "n", "kind": kind},
+                                               [(Subject(KEY, b"a"), 0)], position, position),
+                                 is_loss, (kind, written))
 
 
 class Mirrors(FeedTest):

@@ -20,8 +20,9 @@ from copies.backup.contents import Contents
 from copies.backup.increments import FOLLOW_SECONDS, read_pages, subject_of
 from copies.directory.archive import Archive, Damaged
 from copies.directory.differing import find_differences
-from copies.directory.history import (SKEW_SECONDS, has_moved, has_started_over, have_kept_running,
-                                      is_repeat, may_hide_loss, read_time)
+from copies.directory.history import (SKEW_SECONDS, find_oldest_new_version, has_moved,
+                                      has_started_over, have_kept_running, is_repeat, may_hide_loss,
+                                      read_time)
 from copies.directory.index import KEY, Index
 from terminal.progress import quantity
 
@@ -69,23 +70,24 @@ def find_loss(connections: Connections, namespace: Document, old: Archive, new: 
     except (Damaged, ValueError, KeyError):  # a damaged line may come before the checksum
         return Loss(f"{old.folder.name} is too damaged to compare")
     if may_hide_loss(position, after["position"], namespace) and \
-            has_gone_back(connections, name, keys, position, after["position"]):
+            has_gone_back(connections, namespace, keys, position, after["position"]):
         return Loss(f"it has lost writes that {old.folder.name} has", is_certain=True)
     found = [f"{verb} {quantity(counts[side], 'records')}"
              for side, verb in ((0, "lacks"), (None, "has other values in")) if counts[side]]
     return Loss(f"it {' and '.join(found)} of {old.folder.name}") if found else None
 
 
-def has_gone_back(connections: Connections, name: str, keys: Index, before: str,
+def has_gone_back(connections: Connections, namespace: Document, keys: Index, before: str,
                   after: str) -> bool:
     """Takes the keys that differ between the backups of two positions. Returns whether one has not
     been written since the first, as after `quorate recover`: a client would have left a later
     version, or a tombstone."""
     has_tombstones = read_time(after) - read_time(before) < TOMBSTONE_SECONDS
+    since = find_oldest_new_version(before, namespace) - SKEW_SECONDS
     left = (subject.name for subject, _ in keys)
     while some := list(islice(left, READS_AT_ONCE)):
-        if any(seconds < read_time(before) and (seconds or has_tombstones)
-               for seconds in read_write_times(connections, name, some)):
+        if any(seconds < since and (seconds or has_tombstones)
+               for seconds in read_write_times(connections, namespace["name"], some)):
             return True
     return False
 

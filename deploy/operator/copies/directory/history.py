@@ -17,6 +17,7 @@ from cluster.client import Client, Refused
 from cluster.wire import Document
 
 SKEW_SECONDS = 5.0  # replicas accept versions that are this far ahead of their clocks
+PROMISE_SECONDS = 5.0  # In kind cas, a write can use a version that was promised this long ago.
 SLOW_WRITE_SECONDS = 60
 SEAT = (1).to_bytes(10, "big")  # this cursor marks the seat of a replaced node
 
@@ -45,6 +46,11 @@ def time_of_etag(etag: str) -> float:
     """Returns when the value was written, or 0 if a server in between has replaced the ETag."""
     found = re.search('"([0-9a-f]{12})', etag)
     return int(found[1], 16) / 1000 if found else 0.0
+
+
+def find_oldest_new_version(position: str, namespace: Document) -> float:
+    """Returns the earliest time that the ETag of a write after the position can show."""
+    return read_time(position) - (PROMISE_SECONDS if namespace["kind"] == "cas" else 0)
 
 
 def is_repeat(position: str, item: Document) -> bool:

@@ -20,7 +20,7 @@ from cluster.connections import Connections
 from cluster.wire import LOST, NO_FEED, Document, moment, now
 from copies.backup.batches import find
 from copies.backup.increments import ChangeReader, read_pages, subject_of
-from copies.directory.history import find_replicas, read_time, time_of_etag
+from copies.directory.history import find_oldest_new_version, find_replicas, time_of_etag
 from copies.directory.index import KINDS, Index, Subject, content, subjects_of
 from tables.lines import Item, body_of, key_of
 
@@ -97,7 +97,7 @@ class Lookout:
         with until_refused(*LOST, *NO_FEED):
             for page in read_pages(self._connections, self._name, self._position,
                                    f"{self._query}&timeout=20s") if self._position else []:
-                since = read_time(self._position)
+                since = find_oldest_new_version(self._position, self._namespace)
                 yield {**page, "changes": [one for one in page["changes"] if "etag" not in one
                                            or time_of_etag(one["etag"]) >= since]}
 
