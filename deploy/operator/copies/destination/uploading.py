@@ -19,6 +19,7 @@ import time
 from typing import Dict, List, Set
 
 from cluster.client import Failure
+from cluster.wire import Document
 from copies.backup.reporting import machine_name
 from copies.destination.downloading import FORGOTTEN, Download
 from copies.destination.rclone import Remote
@@ -194,12 +195,14 @@ class Upload:
 
     def _describe(self, shelf: Shelf, gone: Set[str]) -> List[Backup]:
         spent, backups = [one for one in shelf.find_ended() if not one.matters()], []
-        # If the local backups are gone, only the destination knows the last --copy-keep.
-        own = {option: value for one in shelf.archives.values() if self._kept.is_own(one)
-               for option, value in one.manifest.get("job", {}).items()} | self._kept.job
+        # Each job's last options count. If the local backups are gone, only these manifests know.
+        jobs: Dict[str, Document] = {}
+        for job in [*(one.manifest.get("job", {}) for one in shelf.archives.values()),
+                    self._kept.job]:
+            jobs.setdefault(str(job.get("namespaces")), {}).update(job)
         for name, archive in shelf.archives.items():
             histories = [one for one in shelf.histories if name in one.backups and one not in spent]
-            job = own if self._kept.is_own(archive) else archive.manifest.get("job", own)
+            job = jobs[str(archive.manifest.get("job", self._kept.job)["namespaces"])]
             keep = max(job["keep"], job.get("copy_keep", 0))
             may_go = name in gone and time_of(name) <= self._kept.now - keep
             backups.append(Backup(
