@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
+#include "quorate/collection.h"
 #include "quorate/limits.h"
 #include "tests/conformance/old_tables.h"
 
@@ -32,6 +33,7 @@ static struct {
     struct quo_engine_options options;
     struct quo_store *store;
     enum quo_family family;
+    enum quo_collection collection;
     uint32_t value_len;
     uint8_t unused_bits; /* of each byte of a value */
     uint8_t heads[PARTITIONS][2];
@@ -96,6 +98,7 @@ static struct quo_slice key_of(uint32_t number, uint8_t out[KEY])
 {
     quo_put_u16(out, (uint16_t)(number % PARTITIONS));
     quo_put_u64(out + 2, number);
+    out[2] = (uint8_t)w.collection;
     return quo_slice(out, KEY);
 }
 
@@ -607,6 +610,13 @@ TEST(so_do_a_sixth_of_them_under_tombstones)
 {
     fill_store(10);
     expect_space_back(SHRINK, FILLED / 6);
+}
+
+TEST(so_do_the_notes_of_a_bank_that_has_gone_quiet)
+{
+    w.collection = QUO_COLLECTION_NOTES;
+    fill_store(10);
+    expect_space_back(DELETE, FILLED);
 }
 
 TEST(so_do_delivered_hints)
