@@ -104,7 +104,7 @@ class Recover(unittest.TestCase):
         for namespace in "bank", "cache":
             for key in "changed", "deleted":
                 client.put(key, b"old", "level=all", namespace=namespace)
-        time.sleep(5)  # A younger version could be from a later write, by a proxy with a slow clock.
+        time.sleep(5)  # A younger version could be a later write by a proxy with a slow clock.
         back_up()
         survivor.kill()
         client.put("added", b"lost", "level=quorum")
