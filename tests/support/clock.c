@@ -43,12 +43,19 @@
 #define BRIEF_NS INT64_C(10000000)
 /* Who has waited in vain looks again so much later: time stands, and a beat may come soon. */
 #define PAUSE_MS 10
+/* A thread that needs longer than this to read two clocks has lost its processor in between. */
+#define TOGETHER_NS INT64_C(2000000)
 
 /* When the test beat last, and how far its clock was behind that of the machine. There are two, so
  * that one can be read while the other is written. */
 struct beat {
     _Atomic int64_t at_ns;
     _Atomic int64_t lag_ns;
+};
+
+struct moment {
+    int64_t machine_ns;
+    int64_t lag_ns;
 };
 
 /* What a thread does between two waits for events, or a call that waits for the disk. */
@@ -127,25 +134,27 @@ static int64_t machine_ns(clockid_t clock)
     return time.tv_sec * SECOND_NS + time.tv_nsec;
 }
 
-/* How far the test's clock is behind at `now_ns` of the machine's CLOCK_MONOTONIC. */
-static int64_t lag_at(int64_t now_ns)
+/* Reads the machine's CLOCK_MONOTONIC, and how far the test's clock is behind it. The beat must be
+ * the newest one at that moment: the lag of a later beat would take the test's clock backwards. */
+static struct moment read_moment(void)
 {
     for (;;) {
         uint64_t count = atomic_load(&page->beats_count);
+        int64_t now_ns = machine_ns(CLOCK_MONOTONIC);
         if (count == 0)
-            return 0; /* nobody has beaten yet */
+            return (struct moment){.machine_ns = now_ns}; /* nobody has beaten yet */
         struct beat *newest = &page->beats[count % 2];
         int64_t at_ns = atomic_load(&newest->at_ns), lag_ns = atomic_load(&newest->lag_ns);
         if (atomic_load(&page->beats_count) != count)
             continue;
         int64_t stood_ns = now_ns - at_ns - GRACE_NS;
-        return stood_ns > 0 ? lag_ns + stood_ns : lag_ns;
+        return (struct moment){now_ns, stood_ns > 0 ? lag_ns + stood_ns : lag_ns};
     }
 }
 
 static int64_t lag(void)
 {
-    return page != NULL ? lag_at(machine_ns(CLOCK_MONOTONIC)) : 0;
+    return page != NULL ? read_moment().lag_ns : 0;
 }
 
 /* Reads a file of /proc/PROCESS/task/THREAD. Returns false if that thread has ended. */
@@ -234,13 +243,12 @@ void quo_clock_beat(void)
 {
     if (page == NULL)
         return;
-    int64_t now_ns = machine_ns(CLOCK_MONOTONIC);
-    if (is_anybody_kept(now_ns))
+    struct moment moment = read_moment();
+    if (is_anybody_kept(moment.machine_ns))
         return;
-    int64_t lag_ns = lag_at(now_ns);
     uint64_t count = atomic_load(&page->beats_count) + 1;
-    atomic_store(&page->beats[count % 2].at_ns, now_ns);
-    atomic_store(&page->beats[count % 2].lag_ns, lag_ns);
+    atomic_store(&page->beats[count % 2].at_ns, moment.machine_ns);
+    atomic_store(&page->beats[count % 2].lag_ns, moment.lag_ns);
     atomic_store(&page->beats_count, count);
 }
 
@@ -253,14 +261,17 @@ static bool is_clock_of_time(clockid_t clock)
 
 static int64_t now(clockid_t clock)
 {
-    /* Timers go by this one. Only one reading of one clock stands exactly still, and never goes
-     * back when a thread loses its processor between two of them. */
-    if (page != NULL && clock == CLOCK_BOOTTIME)
-        clock = CLOCK_MONOTONIC;
-    int64_t machine = machine_ns(clock);
     if (page == NULL || !is_clock_of_time(clock))
-        return machine;
-    return machine - lag_at(clock == CLOCK_MONOTONIC ? machine : machine_ns(CLOCK_MONOTONIC));
+        return machine_ns(clock);
+    for (;;) {
+        struct moment moment = read_moment();
+        /* Timers go by these. Only one reading of one clock stands exactly still. */
+        if (clock != CLOCK_REALTIME && clock != CLOCK_REALTIME_COARSE)
+            return moment.machine_ns - moment.lag_ns;
+        int64_t date_ns = machine_ns(CLOCK_REALTIME);
+        if (machine_ns(CLOCK_MONOTONIC) - moment.machine_ns < TOGETHER_NS)
+            return date_ns - moment.lag_ns;
+    }
 }
 
 static struct timespec timespec_of(int64_t ns)
