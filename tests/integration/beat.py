@@ -6,6 +6,7 @@ on, between a pause and a resume for example.
 """
 import contextlib
 import ctypes
+import faulthandler
 import pathlib
 import select
 import signal
@@ -17,6 +18,7 @@ BEAT_SECONDS = 0.025
 LAST_BEAT_SECONDS = 0.15  # for which time may go on after the last beat
 POLLS_MAX = 2000
 STANDING_SECONDS_MAX = 300  # by the clock of the machine
+HUNG_SECONDS = 1700  # This is shortly before ctest ends a test.
 # None where the clock is not loaded, as when a test is started by hand.
 _beat: typing.Any = getattr(ctypes.CDLL(None), "quo_clock_beat", None)
 _may_beat = threading.Event()
@@ -60,10 +62,17 @@ def _beat_on() -> None:
         sleep_meanwhile(BEAT_SECONDS)
 
 
+def _show_where_it_hangs() -> None:
+    """When ctest ends a test, its output does not even name the case that was running."""
+    sleep_meanwhile(HUNG_SECONDS)
+    faulthandler.dump_traceback()
+
+
 def start() -> None:
     if _beat and not _may_beat.is_set():
         _may_beat.set()
         threading.Thread(target=_beat_on, daemon=True).start()
+        threading.Thread(target=_show_where_it_hangs, daemon=True).start()
 
 
 def sleep_meanwhile(seconds: float) -> None:
