@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What a chain of backups and a mirror make of each answer from the feed of changes."""
+"""What backups, restores and a mirror make of each answer from the feed of changes."""
 import base64
 import pathlib
 import sys
@@ -13,6 +13,7 @@ from cluster.client import Failure, Refused
 from copies.backup.increments import OPEN, SETTLED, SETTLING, ChainBroken, Tracker, settle_all
 from copies.backup.losses import find_loss, has_gone_back
 from copies.directory.index import KEY, Index, Subject, temporary_database
+from copies.restore.overtaking import Lookout
 from mirror.ledger import State
 from mirror.rounds import PATIENCE, RETRY_FACTOR, Changed, Damaged, Misuse, Rounds
 from mirror.second_cluster import SecondCluster
@@ -23,6 +24,10 @@ DOWN, OLD, REMOVED, FORBIDDEN = (Refused("", status, {"type": kind, "detail": ki
                                                       (400, "bad-position"), (403, "forbidden")))
 # Only the first of these positions names a node.
 START, NEXT, LAST = "A" * 44, "next", "last"
+
+
+def position_at(seconds):
+    return base64.urlsafe_b64encode(bytes(9) + (1000 * seconds).to_bytes(6, "big")).decode()
 
 
 def page(position, keys="", **members):
@@ -111,13 +116,24 @@ class Chains(FeedTest):
 
     def test_a_version_from_just_before_a_backup_proves_no_loss(self):
         """A later write can have it, from a slow clock, and in kind cas from a promise too."""
-        position = base64.urlsafe_b64encode(bytes(9) + (100_000).to_bytes(6, "big")).decode()
+        position = position_at(100)
         for kind, written, is_loss in (("lww", 96, False), ("lww", 94, True),
                                        ("cas", 91, False), ("cas", 89, True)):
             with mock.patch("copies.backup.losses.read_write_times", return_value=[written]):
                 self.assertEqual(has_gone_back(None, {"name": "n", "kind": kind},
                                                [(Subject(KEY, b"a"), 0)], position, position),
                                  is_loss, (kind, written))
+
+
+class Restores(FeedTest):
+    def test_a_late_replica_makes_no_earlier_write_look_new(self):
+        changes = [{"key": key, "etag": f'"{1000 * seconds:012x}"'}
+                   for key, seconds in (("before", 99), ("after", 101))]
+        pool = self.connect(*({**page(position_at(100)), "complete": True, "changes": some}
+                              for some in ([], changes)))
+        with temporary_database() as database:
+            lookout = Lookout(pool, {**NAMESPACE, "kind": "cas"}, b"", mock.Mock(), database, False)
+            self.assertEqual([one.name for one in lookout.find_new_values()], [b"after"])
 
 
 class Mirrors(FeedTest):

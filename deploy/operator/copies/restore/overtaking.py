@@ -20,7 +20,7 @@ from cluster.connections import Connections
 from cluster.wire import LOST, NO_FEED, Document, moment, now
 from copies.backup.batches import find
 from copies.backup.increments import ChangeReader, read_pages, subject_of
-from copies.directory.history import find_oldest_new_version, find_replicas, time_of_etag
+from copies.directory.history import find_oldest_new_version, find_replicas, read_time, time_of_etag
 from copies.directory.index import KINDS, Index, Subject, content, subjects_of
 from tables.lines import Item, body_of, key_of
 
@@ -82,7 +82,7 @@ class Lookout:
         self._lock, self._why_overtaken = threading.Lock(), ""
         self._first_check = self._last_check = self._next_look = 0.0
         self._expects_clients = expects_clients  # A long pause ends this.
-        self._position = self._find_position()
+        self._position = self._first_position = self._find_position()
 
     def _find_position(self) -> str:
         """Returns "" if the cluster gives none."""
@@ -97,7 +97,9 @@ class Lookout:
         with until_refused(*LOST, *NO_FEED):
             for page in read_pages(self._connections, self._name, self._position,
                                    f"{self._query}&timeout=20s") if self._position else []:
-                since = find_oldest_new_version(self._position, self._namespace)
+                # Nobody is blamed for a version from before the restore began.
+                since = max(find_oldest_new_version(self._position, self._namespace),
+                            read_time(self._first_position or self._position))
                 yield {**page, "changes": [one for one in page["changes"] if "etag" not in one
                                            or time_of_etag(one["etag"]) >= since]}
 
