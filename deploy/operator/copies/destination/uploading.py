@@ -195,9 +195,10 @@ class Upload:
 
     def _describe(self, shelf: Shelf, gone: Set[str]) -> List[Backup]:
         spent, backups = [one for one in shelf.find_ended() if not one.matters()], []
-        # Each job's last options count. If the local backups are gone, only these manifests know.
+        # Each job's last options count, whether that backup is only here or only there.
         jobs: Dict[str, Document] = {}
-        for job in [*(one.manifest.get("job", {}) for one in shelf.archives.values()),
+        known = {**shelf.archives, **self._local}
+        for job in [*(known[name].manifest.get("job", {}) for name in sorted(known)),
                     self._kept.job]:
             jobs.setdefault(str(job.get("namespaces")), {}).update(job)
         for name, archive in shelf.archives.items():
