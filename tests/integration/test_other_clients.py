@@ -33,14 +33,18 @@ class Refusals(RefusingTest):
 
     @contextlib.contextmanager
     def overloaded(self) -> Iterator[None]:
-        """Other clients have announced bodies that take all the memory."""
+        """Other clients have sent unfinished bodies that take all the memory."""
         with contextlib.ExitStack() as links:
-            for _ in range(300):
+            for count in range(1, 100):
                 link = socket.create_connection(("127.0.0.1", self.proxy.http_port), 60)
                 links.enter_context(link).sendall(
                     b"PUT /v1/kv/default/k HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\n"
-                    b"Content-Length: %d\r\n\r\n" % (SIZE // 4))
-                link.recv(1000)
+                    b"Content-Length: %d\r\n\r\n" % SIZE)
+                if not link.recv(1000).startswith(b"HTTP/1.1 100"):
+                    break
+                link.sendall(bytes(SIZE - 1))
+                wait_until(lambda: self.proxy.metric("quo_http_held_body_bytes") ==
+                           count * (SIZE - 1), 30, "the body has arrived")
             yield
 
     def check(self, send: Callable[[Upload, int], str], without: tuple[str, ...] = ()) -> None:
