@@ -126,14 +126,23 @@ class Chains(FeedTest):
 
 
 class Restores(FeedTest):
-    def test_a_late_replica_makes_no_earlier_write_look_new(self):
+    QUIET = {**page(position_at(100)), "complete": True}
+
+    def find_new_values(self, first_answer):
         changes = [{"key": key, "etag": f'"{1000 * seconds:012x}"'}
                    for key, seconds in (("before", 99), ("after", 101))]
-        pool = self.connect(*({**page(position_at(100)), "complete": True, "changes": some}
-                              for some in ([], changes)))
+        pool = self.connect(first_answer, self.QUIET, {**self.QUIET, "changes": changes})
+        heartbeat = mock.Mock(count_frozen_seconds=lambda: 0)
         with temporary_database() as database:
-            lookout = Lookout(pool, {**NAMESPACE, "kind": "cas"}, b"", mock.Mock(), database, False)
-            self.assertEqual([one.name for one in lookout.find_new_values()], [b"after"])
+            lookout = Lookout(pool, {**NAMESPACE, "kind": "cas"}, b"", heartbeat, database, True)
+            lookout.check(self.client, [mock.MagicMock()], lambda: 100)  # This takes a position.
+            return [one.name for one in lookout.find_new_values()]
+
+    def test_a_late_replica_makes_no_earlier_write_look_new(self):
+        self.assertEqual(self.find_new_values(self.QUIET), [b"after"])
+
+    def test_a_restore_that_got_no_first_position_allows_for_promised_versions(self):
+        self.assertEqual(self.find_new_values(DOWN), [b"before", b"after"])
 
 
 class Mirrors(FeedTest):

@@ -99,7 +99,7 @@ class Lookout:
                                    f"{self._query}&timeout=20s") if self._position else []:
                 # Nobody is blamed for a version from before the restore began.
                 since = max(find_oldest_new_version(self._position, self._namespace),
-                            read_time(self._first_position or self._position))
+                            read_time(self._first_position))
                 yield {**page, "changes": [one for one in page["changes"] if "etag" not in one
                                            or time_of_etag(one["etag"]) >= since]}
 
