@@ -197,9 +197,8 @@ class Upload:
         spent, backups = [one for one in shelf.find_ended() if not one.matters()], []
         # Each job's last options count, whether that backup is only here or only there.
         jobs: Dict[str, Document] = {}
-        known = {**shelf.archives, **self._local}
-        for job in [*(known[name].manifest.get("job", {}) for name in sorted(known)),
-                    self._kept.job]:
+        known = shelf.sort_by_age({**shelf.archives, **self._local})
+        for job in [*(one.manifest.get("job", {}) for one in known.values()), self._kept.job]:
             jobs.setdefault(str(job.get("namespaces")), {}).update(job)
         for name, archive in shelf.archives.items():
             histories = [one for one in shelf.histories if name in one.backups and one not in spent]

@@ -128,11 +128,14 @@ class Shelf:
                            if format_seconds(time_of(name)) < before}
         self.find_histories()
 
+    def sort_by_age(self, archives: Dict[str, Archive]) -> Dict[str, Archive]:
+        """A backup that is dated in the future comes first, or it would stay the newest."""
+        return dict(sorted(archives.items(), key=lambda pair: (pair[0] < self._future, pair[0])))
+
     def find_histories(self) -> None:
         """This has to be called after `archives` has changed."""
         names = name_histories({name: one.manifest for name, one in sorted(self.archives.items())})
-        self.archives = dict(sorted(self.archives.items(),
-                                    key=lambda pair: (pair[0] < self._future, pair[0])))
+        self.archives = self.sort_by_age(self.archives)
         found: Dict[str, History] = {}
         for backup, archive in self.archives.items():
             copies_all = archive.manifest.get("job", {}).get("namespaces") == []
