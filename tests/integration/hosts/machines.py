@@ -14,6 +14,9 @@ HERE = pathlib.Path(__file__).resolve().parent
 UNWANTED = ("etc/systemd/system/*.wants", "var/lib/man-db/auto-update", "usr/sbin/policy-rc.d",
             "etc/apt/apt.conf.d/20packagekit", "var/lib/apt/lists/*Packages*",
             "var/lib/dpkg/updates", "etc/dpkg/dpkg.cfg.d/*")
+# Quorate may once have been installed on this machine. Removing it leaves these, and its user.
+LEFTOVERS = ("etc/quorate", "usr/local/etc/quorate", "var/lib/quorate*")
+ACCOUNTS = ("etc/passwd", "etc/shadow", "etc/group", "etc/gshadow")
 SCP = """#!/bin/sh
 # Copies to a machine of this test.
 set -e
@@ -75,9 +78,10 @@ class Machine:
             path.mkdir(parents=True)
         call("mount", "-t", "overlay", "overlay", "-o",
              f"lowerdir=/,upperdir={layers[0]},workdir={layers[1]}", self.root)
-        for pattern in UNWANTED:
+        for pattern in UNWANTED + LEFTOVERS:
             for path in self.root.glob(pattern):
                 call("rm", "-r", path)
+        call("sed", "-i", "/^quorate:/d", *(self.root / name for name in ACCOUNTS))
         # Packages may come and go on this machine meanwhile.
         (self.root / "var/lib/dpkg/updates").mkdir()
         (self.root / "var/lib/dpkg/status").touch()
