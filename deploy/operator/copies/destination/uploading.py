@@ -202,8 +202,11 @@ class Upload:
             jobs.setdefault(str(job.get("namespaces")), {}).update(job)
         for name, archive in shelf.archives.items():
             histories = [one for one in shelf.histories if name in one.backups and one not in spent]
-            job = jobs[str(archive.manifest.get("job", self._kept.job)["namespaces"])]
-            keep = max(job["keep"], job.get("copy_keep", 0))
+            made_with = archive.manifest.get("job", self._kept.job)
+            last = jobs[str(made_with["namespaces"])]
+            # Only its own job shortens a backup's time: a wrong clock can confuse which was last.
+            keep = max(max(job["keep"], job.get("copy_keep", 0))
+                       for job in ([last] if self._kept.is_own(archive) else [last, made_with]))
             may_go = name in gone and time_of(name) <= self._kept.now - keep
             backups.append(Backup(
                 name, time_of(name), keep,
