@@ -181,6 +181,22 @@ class Operator(ClusterTest):
         self.assertIn("a client has just written the key 'busy'", self.answer(
             b"y\n", meanwhile=lambda: self.client.put("busy", b"meanwhile", namespace="bank")))
 
+    def test_a_write_is_noticed_although_the_first_look_at_the_change_feed_failed(self) -> None:
+        to_lose = ["the request", "its immediate repeat on a new connection"]
+
+        def lose(data: bytes) -> None:
+            if b"since=now" in data and to_lose:
+                raise ConnectionResetError(to_lose.pop(0))
+
+        self.quorate("backup", self.saved, "--namespace=default")
+        self.client.put("added", b"mistake")
+        relay = StepRelay(self, self.proxy.http_port)
+        relay.before = lose
+        self.assertIn("a client has just written the key 'added'", self.answer(
+            b"y\n", f"--url=http://127.0.0.1:{relay.http_port}",
+            meanwhile=lambda: self.client.put("added", b"meanwhile")))
+        self.assertEqual(to_lose, [])
+
     def test_settings_change_only_after_the_question(self) -> None:
         self.quorate("put", "cache/long", 200 * "x")
         self.quorate("backup", self.saved, "--namespace=cache")

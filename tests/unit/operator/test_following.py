@@ -141,6 +141,15 @@ class Restores(FeedTest):
     def test_a_late_replica_makes_no_earlier_write_look_new(self):
         self.assertEqual(self.find_new_values(self.QUIET), [b"after"])
 
+    def test_only_a_restore_that_expects_clients_begins_during_an_outage_of_the_feed(self):
+        def begin(refusal, expects_clients):
+            with temporary_database() as database:
+                Lookout(self.connect(refusal), NAMESPACE, b"", mock.Mock(), database,
+                        expects_clients)
+        begin(DOWN, expects_clients=True)
+        begin(FORBIDDEN, expects_clients=False)
+        self.assertRaises(Refused, begin, DOWN, expects_clients=False)
+
     def test_a_restore_that_got_no_first_position_allows_for_promised_versions(self):
         self.assertEqual(self.find_new_values(DOWN), [b"before", b"after"])
 

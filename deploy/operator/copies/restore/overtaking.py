@@ -15,8 +15,9 @@ import time
 import urllib.parse
 from typing import Callable, Iterator, List, Optional
 
-from cluster.client import Client, Failure, Misuse, until_refused
+from cluster.client import Client, Failure, Misuse, Refused, until_refused
 from cluster.connections import Connections
+from cluster.library import is_passing
 from cluster.wire import LOST, NO_FEED, Document, moment, now
 from copies.backup.batches import find
 from copies.backup.increments import ChangeReader, read_pages, subject_of
@@ -82,14 +83,21 @@ class Lookout:
         self._lock, self._why_overtaken = threading.Lock(), ""
         self._first_check = self._last_check = self._next_look = 0.0
         self._expects_clients = expects_clients  # A long pause ends this.
-        self._position = self._first_position = self._find_position()
+        self._position = self._first_position = self._find_position(is_needed=not expects_clients)
 
-    def _find_position(self) -> str:
-        """Returns "" if the cluster gives none."""
-        with contextlib.suppress(Failure):
+    def _find_position(self, is_needed: bool = False) -> str:
+        """Returns "" if the cluster gives none. If one `is_needed`, a temporary failure is retried,
+        and raised if it lasts, because writes before the first position go unnoticed."""
+        timeout, patience = ("20s", None) if is_needed else ("2s", 0)
+        try:
             return str(next(read_pages(self._connections, self._name, "now",
-                                       f"{self._query}&timeout=2s", patience=0))["position"])
-        return ""
+                                       f"{self._query}&timeout={timeout}", patience))["position"])
+        except Failure as failure:
+            has_no_feed = isinstance(failure, Refused) and \
+                not is_passing(failure.status, failure.kind)
+            if is_needed and not has_no_feed:
+                raise
+            return ""
 
     def _read_changes(self) -> Iterator[Document]:
         """Yields the pages since the position, of which none is complete if the feed cannot tell.
