@@ -190,6 +190,7 @@ class Operator(ClusterTest):
 
         self.quorate("backup", self.saved, "--namespace=default")
         self.client.put("added", b"mistake")
+        self.addCleanup(self.client.delete, "added")  # The other cases count this namespace's keys.
         relay = StepRelay(self, self.proxy.http_port)
         relay.before = lose
         self.assertIn("a client has just written the key 'added'", self.answer(
