@@ -309,6 +309,13 @@ void sim_oracle_request(struct sim_process *node, uint64_t conn, const struct si
     sim->request_count[node->number] = n + 1;
 }
 
+void sim_oracle_clock_went_back(const struct sim_process *node)
+{
+    struct sim_request *requests = sim_world->requests[node->number];
+    for (uint32_t i = 0; i < sim_world->request_count[node->number]; i++)
+        requests[i].wall_ms = QUO_MAX(requests[i].wall_ms, node->last_wall_ms);
+}
+
 void sim_oracle_forget(struct sim *sim, uint32_t node)
 {
     sim->request_count[node] = 0;
@@ -427,7 +434,7 @@ static void judge_store(struct sim_process *node, const struct sim_request *requ
         sim_accuse(sim, request->key, "%s took a blind write in a namespace that allows none",
                    name);
     uint64_t ms = quo_version_ms(request->version);
-    uint64_t now = QUO_MAX(request->wall_ms, sim_process_wall_ms(node));
+    uint64_t now = QUO_MAX(request->wall_ms, node->last_wall_ms);
     if (reply->status == QUO_OK && ms > now + QUO_SKEW_MAX_MS)
         sim_accuse(sim, request->key, "%s took a version from the future", name);
 }
