@@ -87,6 +87,9 @@ class Machine:
         (self.root / "var/lib/dpkg/status").touch()
         self.write("etc/apt/apt.conf.d/90yes", 'APT::Get::Assume-Yes "true";\n')
         self.write("etc/dpkg/dpkg.cfg.d/quick", "force-unsafe-io\n")
+        # The leak check of sanitized programs needs ptrace, which the services may not use.
+        self.write("etc/systemd/system.conf.d/leaks.conf",
+                   "[Manager]\nDefaultEnvironment=ASAN_OPTIONS=detect_leaks=0\n")
         self.write("root/.curlrc", "silent\nshow-error\n")
         self.write("etc/hostname", f"{self.name}\n")
         self.write("etc/machine-id", f"{os.urandom(16).hex()}\n")
