@@ -1,4 +1,5 @@
 """Likes of one post while proxies are killed. The tests that use this say how many."""
+import time
 import unittest
 
 import beat
@@ -6,15 +7,24 @@ from clients.javascript import quorate
 from cluster import Cluster, Threads, wait_until
 
 THREADS = 8
+ATTEMPTS = 5
+LATE_SECONDS = 5  # A node counts as late for this long after it has caught up.
 COSTS = ("quorate_node_stores_total", "quorate_node_committed_bytes_total")
 
 
 class Likes(unittest.TestCase):
     count: int
     measured: int  # how many of the first likes, and of the last, are compared
+    sent = 0
 
-    def costs(self, cluster):
-        return [sum(node.metric(name) for node in cluster.nodes) for name in COSTS]
+    def totals(self, cluster, *names):
+        return [sum(node.metric(name) for node in cluster.nodes) for name in names]
+
+    def count_folded(self, cluster):
+        """Waits until all likes that were deferred are folded in."""
+        wait_until(lambda: not any(self.totals(cluster, "quorate_node_partitions_deferring")), 120,
+                   "all likes are folded in")
+        return self.totals(cluster, "quorate_node_mends_asked_total")
 
     def like(self, cluster, count, kills=0):
         def run(_):
@@ -28,17 +38,22 @@ class Likes(unittest.TestCase):
                            "likes")
                 cluster.proxies[kill % 2].kill()
                 cluster.proxies[kill % 2].start()
+        self.sent += count
 
     def measure(self, cluster):
-        """Returns what one like costs. A late replica would have likes deferred, and those cost
-        more when they are folded in later."""
+        """Returns what one like costs. While a replica counts as late, likes are deferred and cost
+        more, so such a measurement is repeated."""
         with beat.steering:
             cluster.wait_for_links()
-            wait_until(lambda: not any(node.metric("quorate_node_partitions_deferring")
-                                       for node in cluster.nodes), 120, "all likes are folded in")
-            before = self.costs(cluster)
-            self.like(cluster, self.measured)
-            return [(new - old) / self.measured for old, new in zip(before, self.costs(cluster))]
+            for _ in range(ATTEMPTS):
+                folded, before = self.count_folded(cluster), self.totals(cluster, *COSTS)
+                self.like(cluster, self.measured)
+                after = self.totals(cluster, *COSTS)
+                if self.count_folded(cluster) == folded:
+                    break
+                print("likes were deferred")
+                time.sleep(LATE_SECONDS)
+            return [(new - old) / self.measured for old, new in zip(before, after)]
 
     def test_they_have_no_ceiling(self):
         with Cluster(proxies=2) as cluster, quorate.Quorate(
@@ -46,7 +61,7 @@ class Likes(unittest.TestCase):
             first = self.measure(cluster)
             self.like(cluster, self.count - 2 * self.measured, kills=4 + self.count // 5000)
             last = self.measure(cluster)
-            self.assertEqual(self.client.counter("social", "likes/post", level="all"), self.count)
+            self.assertEqual(self.client.counter("social", "likes/post", level="all"), self.sent)
         for name, early, late in zip(COSTS, first, last):
             print(f"{name} for each like: {early:.1f} at first, {late:.1f} in the end")
             self.assertLess(late, 1.3 * early, name)
