@@ -30,6 +30,12 @@ class Overload(unittest.TestCase):
         self.cluster = self.enterContext(Cluster(
             namespaces=NAMESPACES,
             proxy_settings="loops = 1; slow_request = 100; bodies_max = 32;"))
+        # A window grows with the shortest round trip to the nodes, which is long on a busy machine.
+        # A proxy that connects while the clock stands measures none.
+        with beat.standing():
+            self.cluster.proxies[0].kill()
+            self.cluster.proxies[0].start()
+            self.cluster.wait_for_links()
         self.client = self.cluster.client(namespace="feed")
         self.addCleanup(self.client.close)
 
