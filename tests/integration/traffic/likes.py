@@ -15,7 +15,7 @@ COSTS = ("quorate_node_stores_total", "quorate_node_committed_bytes_total")
 class Likes(unittest.TestCase):
     count: int
     measured: int  # how many of the first likes, and of the last, are compared
-    sent = 0
+    post = sent = 0
 
     def totals(self, cluster, *names):
         return [sum(node.metric(name) for node in cluster.nodes) for name in names]
@@ -29,7 +29,7 @@ class Likes(unittest.TestCase):
     def like(self, cluster, count, kills=0):
         def run(_):
             for _ in range(count // THREADS):
-                done.append(self.client.add("social", "likes/post"))
+                done.append(self.client.add("social", f"likes/post{self.post}"))
 
         done = []
         with Threads(run, THREADS) as threads:
@@ -40,9 +40,9 @@ class Likes(unittest.TestCase):
                 cluster.proxies[kill % 2].start()
         self.sent += count
 
-    def measure(self, cluster):
+    def measure(self, cluster, is_first=False):
         """Returns what one like costs. While a replica counts as late, likes are deferred and cost
-        more, so such a measurement is repeated."""
+        more, so such a measurement is repeated. First likes then need a new post."""
         with beat.steering:
             cluster.wait_for_links()
             for _ in range(ATTEMPTS):
@@ -50,18 +50,21 @@ class Likes(unittest.TestCase):
                 self.like(cluster, self.measured)
                 after = self.totals(cluster, *COSTS)
                 if self.count_folded(cluster) == folded:
-                    break
+                    return [(new - old) / self.measured for old, new in zip(before, after)]
                 print("likes were deferred")
                 time.sleep(LATE_SECONDS)
-            return [(new - old) / self.measured for old, new in zip(before, after)]
+                if is_first:
+                    self.post, self.sent = self.post + 1, 0
+        raise AssertionError(f"likes were deferred in each of {ATTEMPTS} measurements")
 
     def test_they_have_no_ceiling(self):
         with Cluster(proxies=2) as cluster, quorate.Quorate(
                 [f"http://127.0.0.1:{one.http_port}" for one in cluster.proxies]) as self.client:
-            first = self.measure(cluster)
+            first = self.measure(cluster, is_first=True)
             self.like(cluster, self.count - 2 * self.measured, kills=4 + self.count // 5000)
             last = self.measure(cluster)
-            self.assertEqual(self.client.counter("social", "likes/post", level="all"), self.sent)
+            self.assertEqual(self.client.counter("social", f"likes/post{self.post}", level="all"),
+                             self.sent)
         for name, early, late in zip(COSTS, first, last):
             print(f"{name} for each like: {early:.1f} at first, {late:.1f} in the end")
             self.assertLess(late, 1.3 * early, name)
