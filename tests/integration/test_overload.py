@@ -105,8 +105,6 @@ class Overload(unittest.TestCase):
             self.assertRegex(self.answer(link), "^HTTP/1.1 20")
 
     def test_a_request_that_cannot_end_in_time_is_not_begun(self):
-        """A window grows with the round trip to the nodes, which is long on a busy machine. So
-        the flood is more than any window holds."""
         with beat.standing():
             feed, _ = self.flood(18, value="x" * 500000)
             late = self.send("PUT", "/v1/kv/feed/late?timeout=400ms", "x" * 500000)
