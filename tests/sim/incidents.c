@@ -34,7 +34,7 @@ static struct {
     struct quo_map_snapshot *seen[SIM_NODES_MAX], *kept[SIM_NODES_MAX];
     uint32_t lost, used; /* These have a bit for each node that ever was lost, or in a map. */
     bool has_consent, is_quiet;
-    uint32_t accepted, count;
+    uint32_t accepted, count, newest_epoch;
     struct write {
         char key[8];
         bool is_acknowledged, is_answered, is_only_on_lost_nodes;
@@ -73,6 +73,8 @@ static const struct quo_map *map_of(const struct site *site)
     return &site->proxy->newest->map;
 }
 
+static void notice_new_map(struct sim *sim, const struct quo_map_snapshot *map);
+
 /* Time and processes */
 
 static void run_for(struct sim *sim, uint64_t us)
@@ -85,6 +87,8 @@ static void run_for(struct sim *sim, uint64_t us)
                 quo_map_must_be_kept(&w.seen[n]->map, &newest->map, sim->all->nodes[n].replica))
                 w.kept[n] = newest;
             w.seen[n] = newest;
+            if (newest->map.epoch > w.newest_epoch)
+                notice_new_map(sim, newest);
         }
         for (uint32_t i = 0; i < QUO_COUNT(w.sites) && w.is_quiet; i++)
             w.sites[i].proxy->mover->next_us = UINT64_MAX;
@@ -346,6 +350,36 @@ static uint32_t find_surviving_replicas(struct sim *sim, uint32_t partition, uin
     return nodes & ~lost;
 }
 
+static void mark_writes_without_survivor(struct sim *sim, int dying)
+{
+    for (struct write *write = w.writes; write < w.writes + w.count; write++) {
+        const struct quo_slice key = quo_slice_of(write->key);
+        const uint32_t partition = quo_map_partition(map_of(w.sites), 1, key);
+        const uint32_t nodes = find_surviving_replicas(sim, partition, w.lost, dying);
+        bool is_held = false;
+        for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
+            is_held |=
+                (nodes >> n & 1) && sim_disk_record(&sim->disks[n], partition, 1, key).len > 0;
+        write->is_only_on_lost_nodes |= !is_held;
+    }
+}
+
+/* A map that a lost node had already voted for was under way before the loss, although no node knew
+ * its entries then. If it ends a move, the replica that leaves was no survivor. */
+static void notice_new_map(struct sim *sim, const struct quo_map_snapshot *map)
+{
+    const struct quo_namespace *own = quo_map_cluster_namespace(&map->map);
+    const struct quo_slice key = quo_slice_of("map");
+    w.newest_epoch = map->map.epoch;
+    for (uint32_t n = 0; n < SIM_NODES_MAX && own != NULL; n++) {
+        const struct quo_slice vote = sim_disk_record(
+            &sim->disks[n], quo_map_partition(&map->map, own->id, key), own->id, key);
+        if ((w.lost >> n & 1) && !sim_node(sim, n)->alive && vote.len > 0 &&
+            memmem(vote.data, vote.len, map->text.data, map->text.len) != NULL)
+            mark_writes_without_survivor(sim, -1);
+    }
+}
+
 /* With `spares_movers`, the node is neither one that comes nor one that leaves. */
 static void lose_some_node(struct sim *sim, bool spares_movers)
 {
@@ -360,17 +394,8 @@ static void lose_some_node(struct sim *sim, bool spares_movers)
             return;
     if (SIM_NODES_MAX - (uint32_t)__builtin_popcount(lost) <= map->replicas)
         return;
-    for (struct write *write = w.writes; write < w.writes + w.count; write++) {
-        const struct quo_slice key = quo_slice_of(write->key);
-        const uint32_t partition = quo_map_partition(map, 1, key);
-        const uint32_t nodes = find_surviving_replicas(sim, partition, lost, node);
-        bool is_held = false;
-        for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
-            is_held |=
-                (nodes >> n & 1) && sim_disk_record(&sim->disks[n], partition, 1, key).len > 0;
-        write->is_only_on_lost_nodes |= !is_held;
-    }
     w.lost = lost;
+    mark_writes_without_survivor(sim, node);
     sim_note(sim, "incidents: node%d is lost", node);
     sim_process_stop(sim_node(sim, (uint32_t)node));
 }
