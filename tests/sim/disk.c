@@ -733,7 +733,7 @@ void sim_disk_init(struct sim_disk *disk, uint32_t node)
     disk->commit = NULL;
     disk->load_count = 0;
     disk->touched = disk->replaced = 0;
-    disk->broken = disk->full = disk->slow = disk->wiped = false;
+    disk->broken = disk->full = disk->has_reserve = disk->slow = disk->wiped = false;
     disk->lying = sim_world->unsafe_disk;
     disk->error_permille = 0;
     memset(disk->dropped, 0, sizeof disk->dropped);
