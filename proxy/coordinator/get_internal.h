@@ -25,6 +25,9 @@ bool quo_get_may_skip_write_back(const struct quo_get *get);
 /* Whether what the replies show is as new as what the session has seen. */
 bool quo_get_is_fresh_for_session(const struct quo_get *get);
 
+/* Returns whether the session could be shown the newest record once a write quorum has it. */
+bool quo_get_would_write_back_satisfy_session(const struct quo_get *get);
+
 /* Returns whether the replies show the very version that the session knows to be firm. */
 bool quo_get_shows_firm_version(const struct quo_get *get);
 

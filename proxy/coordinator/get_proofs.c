@@ -155,10 +155,10 @@ static bool was_seen_version_removed_by_gc(const struct quo_get *get)
            (fresh->is_firm ? has_read_quorum(get) : have_holders_replied(get));
 }
 
-/* Returns whether a write quorum has a newer record than the one that the session has seen, and no
- * replica has a later write. Without an intent, a change that this record lacks is gone for good.
- */
-static bool is_seen_version_superseded(const struct quo_get *get)
+/* Returns whether the newest record is newer than the one that the session has seen, and no replica
+ * has a later write. Without an intent, a change that this record lacks is gone for good as soon as
+ * a write quorum has it. */
+static bool is_seen_version_overruled(const struct quo_get *get)
 {
     /* In kind mixed, the version may be an acknowledged write that a silent replica still has. */
     if (get->plan.kind == QUO_KIND_MIXED && !get->options.fresh.is_firm &&
@@ -166,7 +166,6 @@ static bool is_seen_version_superseded(const struct quo_get *get)
         return false;
     return quo_version_compare(get->query.newest, get->options.fresh.least) > 0 &&
            (get->plan.up & (quo_members)~quo_tally_voted(&get->query.replies)) == 0 &&
-           quo_get_has_durable_quorum(get, get->plan.ws) &&
            (get->fetch.kept_flags & QUO_RECORD_INTENT) == 0 && !QUO_MUTANT(SESSION_STAYS_STUCK);
 }
 
@@ -204,7 +203,8 @@ bool quo_get_is_fresh_for_session(const struct quo_get *get)
     if (may_session_know_hidden_write(get))
         return false;
     if (!quo_version_is_none(fresh->least))
-        return quo_version_compare(newest, fresh->least) >= 0 || is_seen_version_superseded(get) ||
+        return quo_version_compare(newest, fresh->least) >= 0 ||
+               (is_seen_version_overruled(get) && quo_get_has_durable_quorum(get, get->plan.ws)) ||
                was_seen_version_removed_by_gc(get);
     if (low == 0 || newest.hlc > low || home_replica_covers_session(get))
         return true;
@@ -212,6 +212,12 @@ bool quo_get_is_fresh_for_session(const struct quo_get *get)
     if (fresh->low_weak != 0 && newest.hlc <= fresh->low_weak)
         return have_holders_replied(get);
     return has_read_quorum(get);
+}
+
+bool quo_get_would_write_back_satisfy_session(const struct quo_get *get)
+{
+    return !quo_version_is_none(get->options.fresh.least) && has_read_quorum(get) &&
+           !may_session_know_hidden_write(get) && is_seen_version_overruled(get);
 }
 
 bool quo_get_shows_firm_version(const struct quo_get *get)
