@@ -350,11 +350,14 @@ static uint32_t find_surviving_replicas(struct sim *sim, uint32_t partition, uin
     return nodes & ~lost;
 }
 
-static void mark_writes_without_survivor(struct sim *sim, int dying)
+/* With `map`, this only looks at the partitions that this map changes. */
+static void mark_writes_without_survivor(struct sim *sim, int dying, const struct quo_map *map)
 {
     for (struct write *write = w.writes; write < w.writes + w.count; write++) {
         const struct quo_slice key = quo_slice_of(write->key);
         const uint32_t partition = quo_map_partition(map_of(w.sites), 1, key);
+        if (map != NULL && map->entries[partition].epoch != map->epoch)
+            continue;
         const uint32_t nodes = find_surviving_replicas(sim, partition, w.lost, dying);
         bool is_held = false;
         for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
@@ -364,8 +367,8 @@ static void mark_writes_without_survivor(struct sim *sim, int dying)
     }
 }
 
-/* A map that a lost node had already voted for was under way before the loss, although no node knew
- * its entries then. If it ends a move, the replica that leaves was no survivor. */
+/* A move may end just before a loss, and the nodes hear of that only afterwards. Then the replica
+ * that leaves is no survivor. A lost node's vote shows that the map is older than the loss. */
 static void notice_new_map(struct sim *sim, const struct quo_map_snapshot *map)
 {
     const struct quo_namespace *own = quo_map_cluster_namespace(&map->map);
@@ -376,7 +379,7 @@ static void notice_new_map(struct sim *sim, const struct quo_map_snapshot *map)
             &sim->disks[n], quo_map_partition(&map->map, own->id, key), own->id, key);
         if ((w.lost >> n & 1) && !sim_node(sim, n)->alive && vote.len > 0 &&
             memmem(vote.data, vote.len, map->text.data, map->text.len) != NULL)
-            mark_writes_without_survivor(sim, -1);
+            mark_writes_without_survivor(sim, -1, &map->map);
     }
 }
 
@@ -395,7 +398,7 @@ static void lose_some_node(struct sim *sim, bool spares_movers)
     if (SIM_NODES_MAX - (uint32_t)__builtin_popcount(lost) <= map->replicas)
         return;
     w.lost = lost;
-    mark_writes_without_survivor(sim, node);
+    mark_writes_without_survivor(sim, node, NULL);
     sim_note(sim, "incidents: node%d is lost", node);
     sim_process_stop(sim_node(sim, (uint32_t)node));
 }
