@@ -152,8 +152,17 @@ static void take_step(struct journey *j, uint32_t step)
         take_step_with_pages(j, enter_proxy(j, any_proxy(j)), step);
 }
 
+static bool has_lost_a_write(const struct sim *sim)
+{
+    for (uint32_t i = 0; i < SIM_VERSIONS_MAX; i++)
+        if (sim->versions[i].life == sim->life && sim->versions[i].was_lost)
+            return true;
+    return false;
+}
+
 /* The session goes on as soon as its proxy has noticed the loss. Like any request it may time out
- * or meet a busy node, but it must not be turned down for lack of a node. */
+ * or meet a busy node, but it must not be turned down for lack of a node. If a write has been lost
+ * with its only disk, the manual allows that to happen until a retry. */
 static void demand_session_without_node(struct journey *j, struct sim_process *p, const char *what)
 {
     const uint32_t node = (uint32_t)sim_below(&j->rng, j->sim->swarm.nodes);
@@ -167,7 +176,8 @@ static void demand_session_without_node(struct journey *j, struct sim_process *p
         if (j->subject == JOURNEY_KEY ? use_key(j, p, SESSION, QUO_HISTORY_GET, QUO_LEVEL_SESSION)
                                       : sim_journey_read(j, p))
             return;
-        if (j->verdict == QUO_VERDICT_UNSATISFIED || j->verdict == QUO_VERDICT_UNAVAILABLE)
+        if (j->verdict == QUO_VERDICT_UNAVAILABLE ||
+            (j->verdict == QUO_VERDICT_UNSATISFIED && (try > 0 || !has_lost_a_write(j->sim))))
             break;
         pass_ms(j, 200);
     }
