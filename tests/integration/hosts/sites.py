@@ -183,5 +183,10 @@ class Installed(Site):
                           240, f"the status says {pattern}")
 
     def assert_nothing_is_lost(self):
+        def read_from_all():
+            output = self.machines[0].run("quorate get --level all default/colour")[1]
+            return "cannot reach" not in output and output
+
         self.await_status("All is well")
-        self.assertEqual(self.type(0, "quorate get --level all default/colour"), "blue")
+        # The status counts a node that one event loop reaches, and another may still be connecting.
+        self.assertEqual(wait_until(read_from_all, 10, "all nodes are reached"), "blue")
