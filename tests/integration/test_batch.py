@@ -341,14 +341,17 @@ class Multiplexed(BatchTest):
                     for number in range(50):
                         raw.sendall(http2.frame(http2.DATA, http2.END_STREAM * (number == 49), 1,
                                                 (line * 10).encode()))
-                    for kind, _, stream, _ in http2.frames(raw):
+                    frames = http2.frames(raw)
+                    for kind, _, stream, _ in frames:
                         if kind == after and stream == 1:
                             break
                     raw.sendall(http2.frame(http2.RST_STREAM, 0, 1,
                                             http2.CANCEL.to_bytes(4, "big")))
+                    # If the reset came late, the answer has used up the connection's window.
+                    raw.sendall(http2.frame(http2.WINDOW_UPDATE, 0, 0, (1000).to_bytes(4, "big")))
                     raw.sendall(http2.headers(3, "GET", "/livez"))
                     self.assertTrue(any(stream == 3 and flags & http2.END_STREAM
-                                        for _, flags, stream, _ in http2.frames(raw)))
+                                        for _, flags, stream, _ in frames))
         self.assertEqual(self.client.get(self.prefix).status, 200)
         self.assertLess(int(self.client.get(self.prefix).body), 10000)
         wait_until(self.is_idle, 30, "only the request for the metrics counts as waiting")

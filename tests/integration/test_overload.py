@@ -203,7 +203,7 @@ class Overload(unittest.TestCase):
 
     def test_over_http_2_a_large_body_gets_its_window_only_with_its_turn(self):
         link = self.enterContext(http2.connect(self.cluster.proxies[0].http_port, 60))
-        frames, window_update = http2.frames(link), 8
+        frames = http2.frames(link)
         settings = dict(struct.iter_unpack(">HI", next(frames)[3]))
         self.assertEqual(settings[4], 128 * 1024)
         with beat.standing():
@@ -218,9 +218,9 @@ class Overload(unittest.TestCase):
 
         self.assertEqual(next_frame()[::2], (http2.HEADERS, 1))
         self.assertIn(b"waited too long", next_frame()[3])
-        self.assertEqual(next_frame()[::2], (window_update, 1))
+        self.assertEqual(next_frame()[::2], (http2.WINDOW_UPDATE, 1))
         self.resume_nodes()
-        self.assertEqual(next_frame()[::2], (window_update, 3))
+        self.assertEqual(next_frame()[::2], (http2.WINDOW_UPDATE, 3))
         link.sendall(http2.frame(http2.DATA, 0, 3, b"x" * 16000) * 10
                      + http2.frame(http2.DATA, http2.END_STREAM, 3))
         self.assertEqual(next_frame()[::2], (http2.HEADERS, 3))
