@@ -56,7 +56,7 @@ class Notes(unittest.TestCase):
         self.repeat_with_filters(self.cluster.nodes)
 
     def test_after_an_upgrade(self):
-        """This is the last release whose nodes have no filters."""
+        """0.7.0 is the last release whose nodes have no filters."""
         self.start(programs=releases.build("0.7.0"))
         self.pay_more()
         self.kill_and_start_all()
