@@ -350,20 +350,27 @@ static uint32_t find_surviving_replicas(struct sim *sim, uint32_t partition, uin
     return nodes & ~lost;
 }
 
-/* With `map`, this only looks at the partitions that this map changes. */
+static bool is_on_any_disk(struct sim *sim, uint32_t nodes, uint32_t partition,
+                           struct quo_slice key)
+{
+    for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
+        if ((nodes >> n & 1) && sim_disk_record(&sim->disks[n], partition, 1, key).len > 0)
+            return true;
+    return false;
+}
+
+/* With `map`, this only looks at the partitions that this map changes, and at writes that have
+ * reached a lost replica. A move that ends without copying a write must not be excused. */
 static void mark_writes_without_survivor(struct sim *sim, int dying, const struct quo_map *map)
 {
     for (struct write *write = w.writes; write < w.writes + w.count; write++) {
         const struct quo_slice key = quo_slice_of(write->key);
         const uint32_t partition = quo_map_partition(map_of(w.sites), 1, key);
-        if (map != NULL && map->entries[partition].epoch != map->epoch)
+        const uint32_t replicas = find_surviving_replicas(sim, partition, 0, dying);
+        if (map != NULL && (map->entries[partition].epoch != map->epoch ||
+                            !is_on_any_disk(sim, replicas & w.lost, partition, key)))
             continue;
-        const uint32_t nodes = find_surviving_replicas(sim, partition, w.lost, dying);
-        bool is_held = false;
-        for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
-            is_held |=
-                (nodes >> n & 1) && sim_disk_record(&sim->disks[n], partition, 1, key).len > 0;
-        write->is_only_on_lost_nodes |= !is_held;
+        write->is_only_on_lost_nodes |= !is_on_any_disk(sim, replicas & ~w.lost, partition, key);
     }
 }
 

@@ -152,17 +152,18 @@ static void take_step(struct journey *j, uint32_t step)
         take_step_with_pages(j, enter_proxy(j, any_proxy(j)), step);
 }
 
-static bool has_lost_a_write(const struct sim *sim)
+static bool has_session_seen_lost_write(struct sim *sim)
 {
-    for (uint32_t i = 0; i < SIM_VERSIONS_MAX; i++)
-        if (sim->versions[i].life == sim->life && sim->versions[i].was_lost)
+    for (const struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++)
+        if (op->seen.session != 0 && !quo_version_is_none(op->seen.version) &&
+            sim_oracle_know(sim, op->seen.key, op->seen.version)->was_lost)
             return true;
     return false;
 }
 
 /* The session goes on as soon as its proxy has noticed the loss. Like any request it may time out
- * or meet a busy node, but it must not be turned down for lack of a node. If a write has been lost
- * with its only disk, the manual allows that to happen until a retry. */
+ * or meet a busy node, but it must not be turned down for lack of a node. The manual makes an
+ * exception if a session has seen a write that was lost with its disk: then it gets one retry. */
 static void demand_session_without_node(struct journey *j, struct sim_process *p, const char *what)
 {
     const uint32_t node = (uint32_t)sim_below(&j->rng, j->sim->swarm.nodes);
@@ -177,7 +178,8 @@ static void demand_session_without_node(struct journey *j, struct sim_process *p
                                       : sim_journey_read(j, p))
             return;
         if (j->verdict == QUO_VERDICT_UNAVAILABLE ||
-            (j->verdict == QUO_VERDICT_UNSATISFIED && (try > 0 || !has_lost_a_write(j->sim))))
+            (j->verdict == QUO_VERDICT_UNSATISFIED &&
+             (try > 0 || !has_session_seen_lost_write(j->sim))))
             break;
         pass_ms(j, 200);
     }

@@ -5,6 +5,7 @@
  * while several proxies write it and some other process is out of reach. */
 #include "proxy/service/forward/forward.h"
 #include "sim.h"
+#include "storage-node/server/internal.h"
 
 #define PERMILLE 200u /* of the seeds that are fit for it */
 #define FIRST_CLIENT (SIM_CLIENTS_MAX + 3)
@@ -235,7 +236,7 @@ static bool lacks_writable_replicas(struct sim *sim, uint32_t partition)
         if (sim->disks[n].wiped)
             continue;
         left++;
-        refusing += sim->disks[n].was_full && !quo_server_writable(sim_node(sim, n)->server);
+        refusing += sim_node(sim, n)->server->pause == QUO_DISK_FULL;
     }
     return refusing > 0 && left < sim->swarm.n &&
            left - refusing < QUO_MAX(sim->swarm.rs, sim->swarm.ws);
@@ -249,8 +250,8 @@ bool sim_progress_fits_crowd(struct sim *sim)
     for (uint32_t p = 0; p < s->proxies; p++)
         if (sim_proxy(sim, p)->service->clock.corrected)
             return false;
-    for (uint32_t partition = 0; partition < s->partitions; partition++)
-        if (lacks_writable_replicas(sim, partition))
+    for (uint32_t account = 0; account < s->accounts; account++)
+        if (lacks_writable_replicas(sim, sim_account_partition(sim, account)))
             return false;
     return s->latency_max_us <= 5 * SIM_MS && (s->trips_us[0] == 0 || s->seats);
 }
