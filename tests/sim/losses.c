@@ -13,7 +13,7 @@ enum loss { COPIED, EMPTIED, UNNOTICED };
 
 static struct sim_rng rng;
 static struct {
-    struct quo_position position;
+    struct quo_position position, when_copied;
     bool is_answered, is_done, is_quiet, is_too_old;
     bool is_of_others; /* The page says that it leaves partitions out, and lacks KEY [Y10]. */
 } client;
@@ -110,6 +110,7 @@ static bool prepare_loss(struct sim *sim)
     for (uint32_t n = 0; n < sim->swarm.nodes; n++)
         sim_disk_copy(&sim->disks[n]);
     ask_page(sim, QUO_CHANGES_NOW_OF_ALL);
+    client.when_copied = client.position;
     if (!client.is_done || !write_to_all(sim))
         return false;
     follow_for(sim, SIM_S, false);
@@ -130,9 +131,21 @@ static void start_node(struct sim *sim, uint32_t node)
     sim_advance(sim, sim->now + 200 * SIM_MS);
 }
 
+/* A page may leave out a late node. The position then holds nothing that shows a loss there. */
+static bool has_read_past_copy(struct sim *sim, uint32_t node)
+{
+    const uint64_t replica = sim->all->nodes[node].replica;
+    return quo_position_get_cursor(&client.position, replica).number >
+           quo_position_get_cursor(&client.when_copied, replica).number;
+}
+
 static void lose_together(struct sim *sim, const uint32_t *nodes, uint32_t count)
 {
-    const bool is_unnoticed = sim_chance(&rng, 400);
+    uint32_t passed = 0;
+    for (uint32_t i = 0; i < count; i++)
+        passed += has_read_past_copy(sim, nodes[i]);
+    /* With fewer, only the nodes can tell of the loss: see the limits of Y9. */
+    const bool is_unnoticed = sim_chance(&rng, 400) && passed >= sim->swarm.ws;
     for (uint32_t i = 0; i < count; i++)
         roll_back_node(sim, nodes[i],
                        is_unnoticed ? UNNOTICED : (enum loss)sim_below(&rng, UNNOTICED));
