@@ -97,6 +97,7 @@ class Play:
         self.names: dict[str, Any] = {"k": f"case-{secrets.token_hex(4)}-"}
         self.client = self.connect(**options)
         self.metrics: list[str] = []  # of each proxy, when a step last began in the background
+        self.followed: dict[Any, Any] = {}  # what the last catch_up was told
 
     def connect(self, **options: Any) -> Any:
         urls = [self.relay.url] if self.relay else \
@@ -287,8 +288,8 @@ class Play:
         follower, count = given
         return [change for _, change in zip(range(count), follower)]
 
-    def do_catch_up(self, follower: Any) -> dict[str, Any]:
-        state = {}
+    def do_catch_up(self, follower: Any, known: dict[Any, Any] | None = None) -> dict[str, Any]:
+        state = self.followed = {}
         for page in follower:
             page = page if isinstance(page, dict) else vars(page)
             for change in page["changes"]:
@@ -300,7 +301,12 @@ class Play:
             if page["complete"]:
                 self.names["position"] = page["position"]
                 break
-        return {"count": len(state), "last": [[*key, state[key]] for key in sorted(state)][-7:]}
+        news = [[*key, state[key]] for key in sorted(state)
+                if key[0] != "key" or (key, state[key]) not in (known or {}).items()]
+        return {"count": len(news), "last": news[-7:]}
+
+    def do_catch_up_again(self, follower: Any) -> dict[str, Any]:
+        return self.do_catch_up(follower, known=self.followed)
 
     def do_see_list_ends(self, _: None) -> None:
         for proxy in self.cluster.proxies:

@@ -19,6 +19,7 @@
 #   member   of a result: [RESULT, NAME or INDEX, ...]
 #   take     so many changes from a follower; close ends it
 #   catch_up   takes pages of changes up to a complete one, and sets $position; gives their `count`, and the `last` seven
+#   catch_up_again   likewise, but leaves out keys that it was told last time with the same etag: a late node repeats them
 #   see_list_ends    the proxies learn where the lists of changes end, so that a late node repeats no earlier writes
 #   lose_positions   the nodes forget their lists of changes
 #   relay    the faults of the next requests (faulty_relay.py), the last of them for all that follow; ~ is none
@@ -1065,7 +1066,7 @@ cases:
     - {add: [social, $k/c, 2], level: all}
     - {kill: [proxy-1, node-1]}
     - {follow_changes: [social, $k], since: $position, as: follower}
-    - {catch_up: $follower, gives: {last: [
+    - {catch_up_again: $follower, gives: {count: 7, last: [
         [counter, $k/c, "", 9007199254740995], [key, "${k}00001", "", *large], [key, "${k}00002", "", ~],
         [set, $k/s, .., ..], [set, $k/s, a/b, ~], [timeline, $k/t, $one, ~], [timeline, $k/u, $two, *large]]}}
 
