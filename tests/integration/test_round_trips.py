@@ -32,6 +32,8 @@ class RoundTrips(unittest.TestCase):
             cls.relays.append(CountingRelay(node.port, port, cls.trips))
             cls.addClassCleanup(cls.relays[-1].close)
         cluster.proxies[0].environment["QUORATE_PROXY_ZONE"] = "a"
+        # The counts hold only if the proxy's own node answers before the distant one.
+        cluster.stutter.nodes = cluster.nodes[1:]
         cls.enterClassContext(cluster)
         cls.relays[0].delay, cls.relays[1].lost_replies = FARTHEST, (REPLY, GAUGES)
         beat.wait_for(cluster.nodes[0].process)
