@@ -155,8 +155,8 @@ static void take_step(struct journey *j, uint32_t step)
 static bool has_session_seen_lost_write(struct sim *sim)
 {
     for (const struct sim_op *op = sim->ops; op < sim->ops + sim->op_count; op++)
-        if (op->seen.session != 0 && !quo_version_is_none(op->seen.version) &&
-            sim_oracle_know(sim, op->seen.key, op->seen.version)->was_lost)
+        if (sim_session_has(sim, op) && !quo_version_is_none(op->told.version) &&
+            sim_oracle_know(sim, op->seen.key, op->told.version)->was_lost)
             return true;
     return false;
 }

@@ -236,7 +236,7 @@ static bool lacks_writable_replicas(struct sim *sim, uint32_t partition)
         if (sim->disks[n].wiped)
             continue;
         left++;
-        refusing += sim_node(sim, n)->server->pause == QUO_DISK_FULL;
+        refusing += sim->disks[n].was_full && sim_node(sim, n)->server->pause == QUO_DISK_FULL;
     }
     return refusing > 0 && left < sim->swarm.n &&
            left - refusing < QUO_MAX(sim->swarm.rs, sim->swarm.ws);
