@@ -303,6 +303,7 @@ class Play:
                 break
         news = [[*key, state[key]] for key in sorted(state)
                 if key[0] != "key" or (key, state[key]) not in (known or {}).items()]
+        assert len(state) - len(news) <= 100, "more than a few earlier keys are repeated"
         return {"count": len(news), "last": news[-7:]}
 
     def do_catch_up_again(self, follower: Any) -> dict[str, Any]:
