@@ -164,6 +164,15 @@ static enum quo_status take_room(struct quo_server *server, const struct quo_dat
                                  uses_reserve && !QUO_MUTANT(FULL_REFUSES_READS));
 }
 
+/* While a commit tries a disk that was full, there may be room again. A write that is answered only
+ * from the disk can wait behind that commit: if the commit fails, so does the write. */
+static enum quo_status may_write(struct quo_server *server, const struct quo_data_request *request)
+{
+    const enum quo_status status = quo_request_may_write(server, memory_of(request));
+    const bool can_wait = server->committing && (request->sync || request->op == QUO_OP_PREP);
+    return status == QUO_DISK_FULL && can_wait ? QUO_OK : status;
+}
+
 void quo_write_start(struct quo_server *server, struct quo_data_request *request, size_t value_len)
 {
     if (!quo_request_admit(server, request))
@@ -177,7 +186,7 @@ void quo_write_start(struct quo_server *server, struct quo_data_request *request
     if (status == QUO_OK && brings_back(server, request))
         status = QUO_BAD_KIND;
     if (status == QUO_OK)
-        status = quo_request_may_write(server, memory_of(request));
+        status = may_write(server, request);
     if (status == QUO_OK)
         status = take_room(server, request);
     if (status == QUO_OK)

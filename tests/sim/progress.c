@@ -5,7 +5,6 @@
  * while several proxies write it and some other process is out of reach. */
 #include "proxy/service/forward/forward.h"
 #include "sim.h"
-#include "storage-node/server/internal.h"
 
 #define PERMILLE 200u /* of the seeds that are fit for it */
 #define FIRST_CLIENT (SIM_CLIENTS_MAX + 3)
@@ -224,24 +223,6 @@ static bool is_fit(const struct sim *sim, const struct quo_entry *entry)
     return true;
 }
 
-/* A node whose disk was full lets one commit through each second, and refuses other writes until
- * one succeeds. */
-static bool lacks_writable_replicas(struct sim *sim, uint32_t partition)
-{
-    const struct quo_entry *entry = sim_map_entry(sim, partition);
-    uint32_t left = 0, refusing = 0;
-
-    for (uint32_t i = 0; i < QUO_MIN(entry->n, sim->swarm.n); i++) {
-        const uint32_t n = (uint32_t)sim_node_of(sim, entry->replicas[i]);
-        if (sim->disks[n].wiped)
-            continue;
-        left++;
-        refusing += sim->disks[n].was_full && sim_node(sim, n)->server->pause == QUO_DISK_FULL;
-    }
-    return refusing > 0 && left < sim->swarm.n &&
-           left - refusing < QUO_MAX(sim->swarm.rs, sim->swarm.ws);
-}
-
 /* Proxies that cannot forward still get through, but slowly where a round trip is long. */
 bool sim_progress_fits_crowd(struct sim *sim)
 {
@@ -249,9 +230,6 @@ bool sim_progress_fits_crowd(struct sim *sim)
 
     for (uint32_t p = 0; p < s->proxies; p++)
         if (sim_proxy(sim, p)->service->clock.corrected)
-            return false;
-    for (uint32_t account = 0; account < s->accounts; account++)
-        if (lacks_writable_replicas(sim, sim_account_partition(sim, account)))
             return false;
     return s->latency_max_us <= 5 * SIM_MS && (s->trips_us[0] == 0 || s->seats);
 }

@@ -41,8 +41,11 @@ SERVER_TEST(test_full_disk_is_tried_again_once_a_second)
     assert_false(answered(h, probe));
     uint64_t along = put_synced(h, "b", 4); /* what gathers with it costs nothing */
     quo_server_end_turn(h->server);
-    expect(h, put_synced(h, "c", 4), QUO_DISK_FULL); /* one at a time */
+    uint64_t behind = put_synced(h, "c", 4);
+    /* This one would be acknowledged before the disk has been tried. */
+    expect(h, put(h, "d", 4, 0), QUO_DISK_FULL);
     settle(h);
+    expect(h, behind, QUO_DISK_FULL);
     expect(h, probe, QUO_DISK_FULL);
     expect(h, along, QUO_DISK_FULL);
     assert_false(quo_server_writable(h->server));
@@ -55,6 +58,20 @@ SERVER_TEST(test_full_disk_is_tried_again_once_a_second)
     settle(h);
     expect_version(h, normal, QUO_OK, 6, true);
     assert_int_equal(quo_store_memory_commits(h->store), commits + 2);
+}
+
+SERVER_TEST(test_write_behind_a_probe_succeeds_if_there_is_room_again)
+{
+    struct harness *h = *state;
+    fail_commit(h, 1, QUO_DISK_FULL);
+    put_synced(h, "a", 1);
+    settle(h);
+    h->mono_us += 1000000;
+    put_synced(h, "a", 2);
+    quo_server_end_turn(h->server);
+    uint64_t behind = put_synced(h, "b", 3);
+    settle(h);
+    expect_version(h, behind, QUO_OK, 3, true);
 }
 
 SERVER_TEST(test_probe_that_writes_nothing_does_not_block_the_next)
