@@ -24,6 +24,14 @@ static void apply_found(struct quo_server *server, const struct quo_data_request
 
 static void run(struct quo_server *server, const struct quo_data_request *request);
 
+/* A write that has waited for a load must not try a disk that was found full meanwhile. Its commit
+ * would admit further writes, and so the node would never pause. */
+static bool is_pausing(const struct quo_server *server)
+{
+    return server->pause != QUO_OK && !server->committing &&
+           quo_mono_us(server->env) < server->probe_at_us;
+}
+
 /* Writes of a key are judged in the order they came: what the first one changed is in the overlay
  * when the second is judged, and so is a new load, if the first had to start again. What was true
  * when they came may not be: the epoch may have moved on, the storage may have failed. */
@@ -37,6 +45,8 @@ static void apply_waiting(struct quo_server *server, struct quo_data_request *re
         quo_reply_refusal(server, request, QUO_READ_ONLY);
     else if (status != QUO_OK)
         quo_reply_refusal(server, request, status);
+    else if (is_pausing(server))
+        quo_reply_refusal(server, request, server->pause);
     else if (entry != NULL)
         run(server, request);
     else
@@ -237,6 +247,10 @@ bool quo_write_copy(struct quo_server *server, uint64_t id, const struct quo_ent
 void quo_write_resume(struct quo_server *server, const struct quo_data_request *request)
 {
     struct quo_data_request admitted = *request;
-    if (quo_request_admit(server, &admitted))
+    if (!quo_request_admit(server, &admitted))
+        return;
+    if (is_pausing(server))
+        quo_reply_refusal(server, &admitted, server->pause);
+    else
         run(server, &admitted);
 }

@@ -423,7 +423,7 @@ void quo_sweep_go_on(struct quo_server *server)
     if (!may_read(server) || now_us < sweep->wake_us)
         return;
     const bool uses_index = sweep->phase == QUO_SWEEP_OPEN_PAGE || sweep->phase == QUO_SWEEP_INDEX;
-    /* While a commit tries whether a full disk has room again, drops would be refused. */
+    /* While a commit tries whether a full disk has room again, drops could fail with it. */
     const bool is_probing = server->pause != QUO_OK && server->groups != NULL;
     if (sweep->abandoned || !quo_trees_are_ready(server, sweep->partition) ||
         (uses_index && forest->index != QUO_EXPIRY_INDEX_COMPLETE))

@@ -186,6 +186,26 @@ SERVER_TEST(test_stores_that_wait_for_a_load_when_the_storage_fails)
     assert_true(quo_server_idle(h->server));
 }
 
+SERVER_TEST(test_store_that_waits_for_a_load_does_not_try_a_full_disk_early)
+{
+    struct harness *h = *state;
+    put_synced(h, "a", 1);
+    settle(h);
+    fail_commit(h, 1, QUO_DISK_FULL);
+    put_synced(h, "b", 1);
+    settle(h);
+    h->mono_us += 1000000;
+    fail_commit(h, 1, QUO_DISK_FULL);
+    put_synced(h, "b", 2);
+    quo_server_end_turn(h->server);
+    quo_store_memory_faults(h->store)->get_would_block = true;
+    uint64_t id = put_synced(h, "a", 2);
+    assert_false(answered(h, id));
+    run_tasks(h);
+    expect(h, id, QUO_DISK_FULL);
+    assert_true(quo_server_idle(h->server));
+}
+
 SERVER_TEST(test_drain)
 {
     struct harness *h = *state;
