@@ -7,6 +7,15 @@ static void fail_commit(struct harness *h, uint64_t countdown, enum quo_status s
     quo_store_memory_faults(h->store)->commit_status = status;
 }
 
+/* The pause is over afterwards, so the next commit tries the disk again. */
+static void meet_full_disk_and_wait(struct harness *h, const char *key)
+{
+    fail_commit(h, 1, QUO_DISK_FULL);
+    put_synced(h, key, 1);
+    settle(h);
+    h->mono_us += 1000000;
+}
+
 SERVER_TEST(test_full_disk_applies_nothing)
 {
     struct harness *h = *state;
@@ -63,10 +72,7 @@ SERVER_TEST(test_full_disk_is_tried_again_once_a_second)
 SERVER_TEST(test_write_behind_a_probe_succeeds_if_there_is_room_again)
 {
     struct harness *h = *state;
-    fail_commit(h, 1, QUO_DISK_FULL);
-    put_synced(h, "a", 1);
-    settle(h);
-    h->mono_us += 1000000;
+    meet_full_disk_and_wait(h, "a");
     put_synced(h, "a", 2);
     quo_server_end_turn(h->server);
     uint64_t behind = put_synced(h, "b", 3);
@@ -191,10 +197,7 @@ SERVER_TEST(test_store_that_waits_for_a_load_does_not_try_a_full_disk_early)
     struct harness *h = *state;
     put_synced(h, "a", 1);
     settle(h);
-    fail_commit(h, 1, QUO_DISK_FULL);
-    put_synced(h, "b", 1);
-    settle(h);
-    h->mono_us += 1000000;
+    meet_full_disk_and_wait(h, "b");
     fail_commit(h, 1, QUO_DISK_FULL);
     put_synced(h, "b", 2);
     quo_server_end_turn(h->server);
