@@ -39,7 +39,7 @@ if("${${flags}}" MATCHES "-O[1-3s]" AND NOT QUO_SANITIZE MATCHES "thread")
 endif()
 
 # Hundreds of programs are linked here, and gold needs half the time of the usual linker.
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT QUO_WHOLE AND NOT QUO_SANITIZE)
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT QUO_LTO AND NOT QUO_SANITIZE)
     include(CheckLinkerFlag)
     check_linker_flag(C -fuse-ld=gold QUO_HAS_GOLD)
     add_link_options($<$<BOOL:${QUO_HAS_GOLD}>:-fuse-ld=gold>)
@@ -66,7 +66,7 @@ set(searching unit.server.divergence unit.server.mutants.collect
 
 # quo_tests(folder libs...): every test_*.c there is one cmocka program and one ctest entry.
 function(quo_tests folder)
-    if(QUO_WHOLE OR (NOT QUO_TESTPOINTS AND folder MATCHES "/(mutants|changes)$"))
+    if(QUO_LTO OR (NOT QUO_TESTPOINTS AND folder MATCHES "/(mutants|changes)$"))
         return()
     endif()
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/test_*.c)

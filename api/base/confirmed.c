@@ -1,4 +1,4 @@
-#include "api/confirmed.h"
+#include "api/base/confirmed.h"
 
 struct quo_confirmed quo_confirmed_find(const struct quo_confirmed_table *table, uint64_t proxy)
 {

@@ -4,7 +4,7 @@
 #ifndef QUORATE_CONFIRMED_H
 #define QUORATE_CONFIRMED_H
 
-#include "api/holders.h"
+#include "api/base/holders.h"
 #include "quorate/limits.h"
 
 #define QUO_STAMP_MS 10u /* This is the unit of a stamp's time. */

@@ -1,6 +1,6 @@
-#include "api/fair_queue.h"
+#include "api/base/fair_queue.h"
 
-#include "api/list.h"
+#include "api/base/list.h"
 
 /* A namespace that was quiet may use its guaranteed rate this far ahead, for a burst. */
 #define BURST_US 250000u

@@ -13,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "api/list.h"
+#include "api/base/list.h"
 #include "quorate/base.h"
 #include "quorate/log.h"
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "api/list.h"
+#include "api/base/list.h"
 #include "api/map/io/program_map.h"
 #include "api/map/keeping.h"
 #include "proxy/cluster/rules/plan.h"

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "api/list.h"
+#include "api/base/list.h"
 #include "storage-node/server/internal.h"
 
 #define MS UINT64_C(1000)

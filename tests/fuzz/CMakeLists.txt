@@ -4,7 +4,7 @@
 #   build/fuzz/tests/fuzz/fuzz.NAME -max_total_time=600 NEW_INPUTS tests/fuzz/corpus/NAME
 # Without it, replay.c runs the same code over the same inputs.
 
-if(QUO_WHOLE)
+if(QUO_LTO)
     return()
 endif()
 

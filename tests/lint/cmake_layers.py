@@ -3,7 +3,7 @@ import re
 
 from tree import CannotRun
 
-_CALL = re.compile(r"^quo_(?P<pure>pure_)?layer\(\s*(?P<words>[^)]*)\)", re.MULTILINE)
+_CALL = re.compile(r"^quo_layer\(\s*(?P<words>[^)]*)\)", re.MULTILINE)
 _PROGRAM = re.compile(r"^add_executable\((quorate-\S+)\s+(\S+)\)", re.MULTILINE)
 _LINKS = re.compile(r"^target_link_libraries\((quorate-\S+)\s+PRIVATE\s+([^)]*)\)", re.MULTILINE)
 
@@ -11,8 +11,8 @@ _LINKS = re.compile(r"^target_link_libraries\((quorate-\S+)\s+PRIVATE\s+([^)]*)\
 class Layer:
     """Also a program, whose folder then is the path of its main file."""
 
-    def __init__(self, name, folder, depends, pure):
-        self.name, self.folder, self.depends, self.pure = name, folder, depends, pure
+    def __init__(self, name, folder, depends):
+        self.name, self.folder, self.depends = name, folder, depends
 
 
 class Layers:
@@ -25,10 +25,10 @@ class Layers:
             words = match.group("words").split()
             if words and words[0].startswith("quo_"):
                 depends = [w for w in words[2:] if w.startswith("quo_")]
-                self._add(Layer(words[0], words[1], depends, bool(match.group("pure"))))
+                self._add(Layer(words[0], words[1], depends))
         links = {m.group(1): m.group(2).split() for m in _LINKS.finditer(text)}
         for name, main in _PROGRAM.findall(text):
-            self._add(Layer(name, main, links.get(name, []), False))
+            self._add(Layer(name, main, links.get(name, [])))
         if not self.by_name:
             raise CannotRun("CMakeLists.txt declares no layers")
 

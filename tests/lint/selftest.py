@@ -37,18 +37,18 @@ import unlinted
 from tree import CannotRun, DoesNotApply, NoHistory, Tree
 
 CMAKE = """
-quo_pure_layer(quo_base api)
-quo_pure_layer(quo_version api/version DEPENDS quo_base)
+quo_layer(quo_base api)
+quo_layer(quo_version api/version DEPENDS quo_base)
 quo_layer(quo_runtime api/runtime DEPENDS quo_version
     PkgConfig::H2O)
-quo_pure_layer(quo_coordinator proxy/coordinator DEPENDS quo_version)
-quo_pure_layer(quo_change proxy/change DEPENDS quo_coordinator PkgConfig::YAJL)
-quo_pure_layer(quo_service proxy/service DEPENDS quo_change)
+quo_layer(quo_coordinator proxy/coordinator DEPENDS quo_version)
+quo_layer(quo_change proxy/change DEPENDS quo_coordinator PkgConfig::YAJL)
+quo_layer(quo_service proxy/service DEPENDS quo_change)
 quo_layer(quo_seats proxy/seats DEPENDS quo_service quo_runtime)
 quo_layer(quo_http proxy/http DEPENDS quo_service quo_runtime)
 add_executable(quorate-proxy proxy/main.c)
 target_link_libraries(quorate-proxy PRIVATE quo_http)
-quo_pure_layer(quo_replica storage-node/replica DEPENDS quo_version)
+quo_layer(quo_replica storage-node/replica DEPENDS quo_version)
 """
 # An `if` that decides nothing.
 FLAWED = "int f(int a);\nint f(int a)\n{\n    if (a == 0);\n    return 1;\n}\n"

@@ -1,5 +1,5 @@
 /* The queue in which namespaces take turns. */
-#include "api/fair_queue.h"
+#include "api/base/fair_queue.h"
 #include "tests/support/test.h"
 
 #define ITEMS 4000u
