@@ -13,7 +13,7 @@
 
 enum quo_mutant {
     QUO_MUTANT_NONE = 0,
-#define QUO_MUTANT_DEF(name, text) QUO_MUTANT_##name,
+#define QUO_MUTANT_DEF(name, place, text) QUO_MUTANT_##name,
 #include "quorate/mutants.def"
 #undef QUO_MUTANT_DEF
     QUO_MUTANT_COUNT

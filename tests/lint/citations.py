@@ -1,8 +1,9 @@
 """What comments and documents cite is there: pages, their sections, rules of api/protocol/, and,
-in documents, files by their path and functions (`name()`)."""
+in documents, files by their path and functions (`name()`). Each mutant cites the rule that it
+switches off, and the protocol's pages name no mutant: they say what goes wrong instead."""
 import re
 
-from links import HEADING
+from links import HEADING, anchors_of
 from scripts import all_scripts
 from tree import line_of
 
@@ -18,10 +19,31 @@ CITED_FILE = re.compile(
     r"`((?:include|api|proxy|storage-node|deploy|tests)/[\w./-]+\.(?:c|h|def|py))`")
 # With the file, if that is named right before.
 CITED_FUNCTION = re.compile("(?:" + CITED_FILE.pattern + r"[ |]*)?`(\w+)\(\)`")
+MUTANTS = "include/quorate/mutants.def"
+# With the place of its rule, if the entry has three arguments.
+MUTANT = re.compile(r'^QUO_MUTANT_DEF\((\w+),\s*(?:"([^"]*)",)?', re.MULTILINE)
 
 
 def check(tree):
-    return _check_rules(tree) + _check_pages(tree) + _check_code(tree)
+    return _check_rules(tree) + _check_pages(tree) + _check_code(tree) + _check_mutants(tree)
+
+
+def _check_mutants(tree):
+    pages = {path: tree.text(path) for path in tree.files({".md"}, (PROTOCOL,))}
+    places = set()
+    for path, page in pages.items():
+        name = path.removeprefix(PROTOCOL)
+        places |= {name, *RULE.findall(page), *(f"{name}#{anchor}" for anchor in anchors_of(page))}
+    text = tree.text(MUTANTS)
+    findings = [f"{MUTANTS}:{line_of(text, match.start())}: {match[1]} cites no rule, page or "
+                f'section of {PROTOCOL}; write "S4", "replica.md" or "replica.md#section"'
+                for match in MUTANT.finditer(text) if match[2] not in places]
+    names = {name for name, _ in MUTANT.findall(text)}
+    for path, page in pages.items():
+        findings += [f"{path}:{line_of(page, match.start())}: say what goes wrong without the "
+                     f"rule, instead of naming the mutant {match[0]}"
+                     for match in re.finditer(r"\b[A-Z_]+\b", page) if match[0] in names]
+    return findings
 
 
 def _check_code(tree):

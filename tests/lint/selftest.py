@@ -61,7 +61,7 @@ CLEAN = {
     "include/quorate/version.h": "#ifndef V\n#define V\n#include \"quorate/base.h\"\n#endif\n",
     "include/quorate/env.h": "#ifndef E\n#define E\nstruct quo_env;\n#endif\n",
     "include/quorate/loop.h": "#ifndef L\n#define L\n#include \"quorate/env.h\"\n#endif\n",
-    "include/quorate/mutants.def": 'QUO_MUTANT_DEF(NO_TWICE, "twice")\n',
+    "include/quorate/mutants.def": 'QUO_MUTANT_DEF(NO_TWICE, "S1", "twice")\n',
     "include/quorate/status.def": 'QUO_STATUS(OK, 0, "done")\n',
     "api/twice.c": "/* strcpy( in a comment, sprintf( too */\n#include \"quorate/base.h\"\n\n"
                    "size_t quo_twice(size_t n)\n{\n    return n + n;\n}\n",
@@ -422,6 +422,16 @@ class CitationsTest(Planted):
                           'no section "Why"')
         self.assert_found(citations, "deploy/a.conf", "# see deploy/gone.md\n", "no page")
         self.assert_found(citations, "api/protocol/q.md", "- **S1** again\n", "two rules")
+
+    def test_mutants(self):
+        path = "include/quorate/mutants.def"
+        self.plant(path, 'QUO_MUTANT_DEF(NO_TWICE, "S1", "")\nQUO_MUTANT_DEF(B, "p.md",\n "")\n'
+                         'QUO_MUTANT_DEF(C, "p.md#when-and-why", "")\n')
+        self.assert_clean(citations)
+        self.assert_found(citations, "api/protocol/q.md", "(`NO_TWICE`)\n", "naming the mutant")
+        for place in ("", '"S2", ', '"gone.md", ', '"p.md#why", '):
+            self.assert_found(citations, path, f'QUO_MUTANT_DEF(LOST, {place}"S1")\n',
+                              "LOST cites no rule")
 
     def test_code(self):
         self.plant("README.md", "`api/twice.c` | `quo_twice()` | calls `quo_plan()`\n")

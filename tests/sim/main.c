@@ -10,13 +10,13 @@
 
 static const char *const mutant_names[QUO_MUTANT_COUNT] = {
     "NONE",
-#define QUO_MUTANT_DEF(name, text) #name,
+#define QUO_MUTANT_DEF(name, place, text) #name,
 #include "quorate/mutants.def"
 #undef QUO_MUTANT_DEF
 };
 static const char *const mutant_texts[QUO_MUTANT_COUNT] = {
     "",
-#define QUO_MUTANT_DEF(name, text) text,
+#define QUO_MUTANT_DEF(name, place, text) text,
 #include "quorate/mutants.def"
 #undef QUO_MUTANT_DEF
 };
