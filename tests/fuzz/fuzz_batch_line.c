@@ -1,6 +1,8 @@
 /* A line of a batch: what is taken for one is a request with nothing in it that a request cannot
- * hold, and one and the same line always makes the same. */
+ * hold, and one and the same line always makes the same. An array of them becomes whole lines. */
 #include "tests/fuzz/fuzz.h"
+
+#include <stdlib.h>
 
 #include "proxy/http/batches/batches.h"
 #include "proxy/http/common/route.h"
@@ -18,11 +20,26 @@ static void check_target(struct quo_slice target)
                   found.route != QUO_ROUTE_RESOLVE && found.route != QUO_ROUTE_OPERATION);
 }
 
+static void check_array(struct quo_slice array)
+{
+    struct quo_problem problem;
+    struct quo_slice line;
+    char *text;
+
+    if (!quo_batch_is_array(&(struct quo_http_request){.header_count = 0}, array) ||
+        !quo_batch_array_to_lines(array, &text, &problem))
+        return;
+    for (struct quo_slice rest = quo_slice(text, array.len); quo_batch_next_line(&rest, &line);)
+        QUO_INVARIANT(line.data[0] == '{' && line.data[line.len - 1] == '}');
+    free(text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct quo_batch_line line, again;
     struct quo_problem problem;
 
+    check_array(quo_slice(data, size));
     if (!quo_batch_line_parse(quo_slice(data, size), &line, &problem)) {
         QUO_INVARIANT(problem.type == QUO_PROBLEM_BAD_BODY ||
                       problem.type == QUO_PROBLEM_BAD_QUERY);

@@ -99,7 +99,7 @@ class Atomic(AtomicTest):
         a, b = self.prefix + "a", self.prefix + "b"
         two = [add(a, 1), add(b, 1)]
         self.refused(428, "idempotency-key-required", *two, key="", line=1)
-        self.refused(400, "bad-body", add(a, 1))
+        self.refused(400, "bad-body")
         self.refused(400, "bad-body", *(add(f"{a}{i}", 1) for i in range(17)))
         self.refused(400, "bad-body", add(a, 1), add(a, 1), line=2)
         self.refused(400, "bad-body", add(a, 1), get(b), line=2)

@@ -9,6 +9,9 @@
 #define MORE                                                                                       \
     "something stands behind an object, and each needs a line of its own. curl -d removes the "    \
     "ends of lines; --data-binary keeps them"
+#define ARRAY                                                                                      \
+    "an object was expected. An array of them must be the whole body, with Content-Type: "         \
+    "application/json"
 
 struct member_reader {
     struct quo_json_reader reader;
@@ -125,6 +128,8 @@ bool quo_batch_json_parse(struct quo_slice line, uint8_t *arena, struct quo_batc
         .arena = arena};
 
     ret->count = 0;
+    if (line.len > 0 && line.data[0] == '[')
+        return QUO_JSON_FAIL(&r.reader, "%s", ARRAY);
     return quo_json_body_read(line, &r.reader) ||
            (r.reader.has_ended && QUO_JSON_FAIL(&r.reader, "%s", MORE));
 }

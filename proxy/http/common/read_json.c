@@ -149,15 +149,28 @@ bool quo_string_list_parse(struct quo_slice body, const char *member, quo_string
            (list.last != 0 || QUO_JSON_FAIL(&list.reader, "%s", wanted));
 }
 
+static bool is_one_of(const struct quo_http_header *type, const char *const *types, size_t count)
+{
+    for (size_t i = 0; type != NULL && i < count; i++) {
+        if (quo_is_media_type(type->value, types[i]))
+            return true;
+    }
+    return false;
+}
+
+bool quo_content_type_is_lines(const struct quo_http_request *request)
+{
+    static const char *const types[] = {"application/x-ndjson", "application/ndjson",
+                                        "application/jsonl", "application/x-jsonlines"};
+
+    return is_one_of(quo_request_header(request, "content-type"), types, QUO_COUNT(types));
+}
+
 bool quo_content_type_may_be_json(const struct quo_http_request *request)
 {
     static const char *const types[] = {
         "application/json",
         "text/json",
-        "application/x-ndjson",
-        "application/ndjson",
-        "application/jsonl",
-        "application/x-jsonlines",
         /* Clients send these by default, so they say nothing about the body. */
         "application/x-www-form-urlencoded",
         "text/plain",
@@ -165,13 +178,8 @@ bool quo_content_type_may_be_json(const struct quo_http_request *request)
     };
     const struct quo_http_header *type = quo_request_header(request, "content-type");
 
-    if (type == NULL || type->value.len == 0)
-        return true;
-    for (size_t i = 0; i < QUO_COUNT(types); i++) {
-        if (quo_is_media_type(type->value, types[i]))
-            return true;
-    }
-    return false;
+    return type == NULL || type->value.len == 0 || quo_content_type_is_lines(request) ||
+           is_one_of(type, types, QUO_COUNT(types));
 }
 
 bool quo_json_check_content_type(const struct quo_http_request *request, const char *what,

@@ -57,6 +57,9 @@ bool quo_string_list_parse(struct quo_slice body, const char *member, quo_string
  * default: `curl -d` sends application/x-www-form-urlencoded, fetch sends text/plain for a string,
  * and others send none. These checks are pure. */
 
+/* Returns whether the Content-Type says that the body has one JSON text in each line. */
+bool quo_content_type_is_lines(const struct quo_http_request *request);
+
 /* Returns whether the Content-Type is compatible with JSON. A missing one is; one that names
  * another format, such as text/xml or a JSON Patch, is not. */
 bool quo_content_type_may_be_json(const struct quo_http_request *request);

@@ -361,6 +361,19 @@ cases:
     - {transaction: [[!line {add: [bank, $k, 1], mni: 0}]], raises: TypeError}
     - {counter: [bank, "${k}b"], gives: 1}
 
+  a transaction has one to a hundred lines:
+    in: *all
+    steps:
+    - {transaction: [[!line {add: [bank, "${k}100", 9007199254740992]}]], gives: [9007199254740992]}
+    - {transaction: [!each [100, !line {add: [bank, "$k$i", 1]}]], as: sums}
+    - {member: [$sums, 0], gives: 1}
+    - {member: [$sums, 99], gives: 9007199254740993}
+    - {transaction: [!each [100, !line {add: [bank, "$k$i", 1], max: 5}]], raises: ConditionFailed,
+       error: {line: 100, failed_line: {key: "${k}100"}}}
+    - {transaction: [!each [101, !line {add: [bank, "$k$i", 1]}]], raises: NotApplied,
+       error: {slug: bad-body, detail: !matches more than 100 lines}}
+    - {counter: [bank, "${k}1"], gives: 1}
+
   a changed order says what became of the first:
     steps:
     - {transaction: [*pay], idempotency_key: $k}

@@ -126,7 +126,7 @@ TEST(all_are_counted)
     answer_to(operation(QUO_METHOD_PUT), response(QUO_VERDICT_WRITTEN));
     line(true);
     quo_text_free(&out);
-    quo_batch_write_summary_json(&sum, &out);
+    quo_batch_write_summary_json(&sum, false, &out);
     assert_string_equal(out.data,
                         "{\"summary\":{\"lines\":4,\"succeeded\":2,\"failed\":2,\"unknown\":1}}\n");
     quo_text_free(&out);

@@ -96,3 +96,65 @@ TEST(sizes_are_limited)
     assert_int_equal(problem.type, QUO_PROBLEM_VALUE_TOO_LARGE);
     free(body);
 }
+
+static bool is_array(const char *headers, const char *body)
+{
+    struct quo_http_header fields[4];
+    const struct quo_http_request request = {.headers = fields,
+                                             .header_count = split_headers(headers, fields)};
+
+    return quo_batch_is_array(&request, quo_slice_of(body));
+}
+
+TEST(a_body_is_an_array_unless_its_type_says_that_it_has_lines)
+{
+    assert_true(is_array(NULL, "\r\n []"));
+    assert_true(is_array("content-type: application/json", "[{}]"));
+    assert_false(is_array("content-type: application/json", "{}"));
+    assert_false(is_array("content-type: application/x-ndjson", "[{}]"));
+}
+
+TEST(each_element_becomes_one_line)
+{
+    const struct quo_slice array =
+        quo_slice_of("[\r\n {\"a\":\n\"}],{\\\"\"},{\"b\":[{},[1]]}\n]\n");
+    struct quo_slice line;
+    char *text = NULL;
+
+    assert_true(quo_batch_array_to_lines(array, &text, &problem));
+    lines = quo_slice(text, array.len);
+    assert_true(quo_batch_next_line(&lines, &line));
+    assert_true(quo_slice_equals_string(line, "{\"a\": \"}],{\\\"\"}"));
+    assert_true(quo_batch_next_line(&lines, &line));
+    assert_true(quo_slice_equals_string(line, "{\"b\":[{},[1]]}"));
+    assert_false(quo_batch_next_line(&lines, &line));
+    free(text);
+}
+
+TEST(an_array_with_any_mistake_is_refused_whole)
+{
+    static const char *const rows[][2] = {
+        {"[", "cut off after 0"},
+        {"[{},{}", "cut off after 2"},
+        {"[{},{\"a\":\"b", "does not end"},
+        {"[{},]", "not valid JSON"},
+        {"[{} {}]", "not valid JSON"},
+        {"[{},{\"a\":}]", "not valid JSON"},
+        {"[{}]\n{}", "not valid JSON"},
+        {"[{}]\n\"", "does not end"},
+        {"[{}] tru", "not valid JSON"},
+        {"[{},7]", "Element 2"},
+        {"[[{}]]", "Element 1"},
+        {"[{},{},null]", "Element 3"},
+        {"[{\"key\":\"\\ud800\"}]", "in the member"},
+    };
+    char *text = NULL;
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        if (quo_batch_array_to_lines(quo_slice_of(rows[i][0]), &text, &problem))
+            fail_msg("%s is accepted", rows[i][0]);
+        assert_int_equal(problem.type, QUO_PROBLEM_BAD_BODY);
+        if (strstr(problem.detail, rows[i][1]) == NULL)
+            fail_msg("%s: %s", rows[i][0], problem.detail);
+    }
+}

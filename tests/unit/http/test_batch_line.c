@@ -218,7 +218,7 @@ TEST(what_is_no_line_is_refused)
         {"{\"op\":\"put\",\"ns\":\"n\",\"key\":\"k\",\"value\":\"\xc0\xaf\"}", "not UTF-8"},
         {"{\"op\":\"put\",\"ns\":\"n\",\"key\":\"k\",\"value\":\"\xed\xa0\xbd\"}", "not UTF-8"},
         {"{\"op\":\"get\",\"ns\":\"n\",\"key\":\"k\"} \"x", "a string that does not end"},
-        {"[{\"op\":\"get\",\"ns\":\"n\",\"key\":\"k\"}]", "all of it in one line"},
+        {"[{\"op\":\"get\",\"ns\":\"n\",\"key\":\"k\"}]", "must be the whole body"},
         {"{\"op\":\"get\",\"ns\":\"n\",\"key\":\"k\",\"elements\":[]}",
          "get has no member \"elements\""},
         {"{}", "op must be one of"},

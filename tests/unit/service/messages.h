@@ -9,7 +9,7 @@
 #define DELIVER_MESSAGE(transport, peer, id, TYPE, name, ...)                                      \
     do {                                                                                           \
         const struct quo_msg_##name made = {__VA_ARGS__};                                          \
-        uint8_t encoded[8192];                                                                     \
+        uint8_t encoded[16384];                                                                    \
         const struct quo_frame framed = {                                                          \
             QUO_MESSAGE_##TYPE, id, {encoded, quo_msg_##name##_size(&made)}};                      \
         assert_true(framed.body.len <= sizeof encoded);                                            \

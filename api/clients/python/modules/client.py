@@ -453,7 +453,7 @@ class Quorate:
 
     def transaction(self, lines: Iterable[AnyLine], *, idempotency_key: Optional[str] = None,
                     timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> List[Any]:
-        """Changes 2 to 16 keys of kind cas: all lines take effect, or none. Returns the result of
+        """Changes 1 to 100 keys of kind cas: all lines take effect, or none. Returns the result of
         each Line, such as its ETag or sum; that is None if the call is repeated after a day and the
         key has forgotten it. A dict gets a dict, as in a batch. If a condition or bound does not
         hold, raises ConditionFailed with `failed_line`. If all lines are `get`, they show the
