@@ -1,5 +1,5 @@
 /* Deferred additions: those with an Idempotency-Key that a counter of kind crdt has taken while the
- * key's replica was silent (api/protocol/collections.md, "Deferred additions").
+ * key's replica was silent (api/protocol/deferred.md).
  *
  *   key    the counter's prefix | 16 zeros | 16 operation id | u8 type
  *   value  be64 by | be64 digest | be32 epoch | 16 at

@@ -1,7 +1,7 @@
 /*
  * Uses the maps that the nodes keep individually, when the cluster's state has lost its quorum for
  * good. One node decides between concurrent changes: the first in the map that is not leaving. The
- * rules are in api/protocol/moves.md, "After the loss of a majority".
+ * rules are in api/protocol/loss.md.
  *
  * Threads: the service's.
  */

@@ -1,5 +1,5 @@
 /* Deferring an addition whose replica is silent, and folding it into that replica's slot later
- * (api/protocol/collections.md, "Deferred additions"). */
+ * (api/protocol/deferred.md). */
 #ifndef QUORATE_COLLECTIONS_DEFERRED_H
 #define QUORATE_COLLECTIONS_DEFERRED_H
 

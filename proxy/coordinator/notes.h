@@ -1,5 +1,5 @@
 /* What a proposer knows about its key's notes: operations with an Idempotency-Key that have left
- * the ring (note.h; api/protocol/consensus.md, "Notes"). This is valid for one ballot only. */
+ * the ring (note.h; api/protocol/ring.md, "Notes"). This is valid for one ballot only. */
 #ifndef QUORATE_COORDINATOR_NOTES_H
 #define QUORATE_COORDINATOR_NOTES_H
 

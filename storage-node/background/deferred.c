@@ -1,5 +1,5 @@
 /* Has deferred additions folded into their slots, and until then keeps slots and notes from
- * forgetting keys (api/protocol/collections.md, "Deferred additions").
+ * forgetting keys (api/protocol/deferred.md).
  *
  * A partition is flagged with the first such record. While all its replicas are up, its counters
  * are read page by page, and a proxy is asked to fold each record whose key belongs to this node.
