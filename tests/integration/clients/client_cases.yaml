@@ -364,15 +364,15 @@ cases:
   a transaction has one to a hundred lines:
     in: *all
     steps:
-    - {transaction: [[!line {add: [bank, "${k}100", 9007199254740992]}]], gives: [9007199254740992]}
-    - {transaction: [!each [100, !line {add: [bank, "$k$i", 1]}]], as: sums}
-    - {member: [$sums, 0], gives: 1}
-    - {member: [$sums, 99], gives: 9007199254740993}
+    - {transaction: [[!line {add: [bank, "${k}00099", 9007199254740995]}]], gives: [9007199254740995]}
+    - {transaction: [!each [100, !line {add: [bank, "$k$i", 2]}]], as: sums}
+    - {member: [$sums, 0], gives: 2}
+    - {member: [$sums, 99], gives: 9007199254740997}
     - {transaction: [!each [100, !line {add: [bank, "$k$i", 1], max: 5}]], raises: ConditionFailed,
-       error: {line: 100, failed_line: {key: "${k}100"}}}
+       error: {line: 100, failed_line: {key: "${k}00099"}}}
     - {transaction: [!each [101, !line {add: [bank, "$k$i", 1]}]], raises: NotApplied,
        error: {slug: bad-body, detail: !matches more than 100 lines}}
-    - {counter: [bank, "${k}1"], gives: 1}
+    - {counter: [bank, "${k}00000"], gives: 2}
 
   a changed order says what became of the first:
     steps:
