@@ -58,6 +58,19 @@ class Atomic(AtomicTest):
         # Nothing is held any more.
         self.assertEqual(self.client.add(a, 1).status, 200)
 
+    def test_a_marker_is_named_before_the_lines_that_its_payment_has_made_fail(self):
+        def marker(name):
+            return {"op": "put", "ns": "bank", "key": self.prefix + name, "value": "",
+                    "if-none-match": "*"}
+
+        self.client.put(self.prefix + "a", b"80")
+        pay, key = add(self.prefix + "a", -80, min=0), str(uuid.uuid4())
+        self.done(pay, marker("z"), marker("y"))
+        for _ in "judged", "replayed":
+            self.refused(412, "precondition-failed", pay, marker("x"), marker("z"), marker("y"),
+                         key=key, line=3)
+        self.refused(412, "counter-bound", marker("x"), pay, line=2)
+
     def test_a_request_that_is_sent_again_takes_effect_once(self):
         a, b, key = self.prefix + "a", self.prefix + "b", str(uuid.uuid4())
         other = self.cluster.client(1, namespace="bank")

@@ -180,6 +180,11 @@ bool quo_prefers_passive_session(const struct quo_http_request *request)
     return equals_any_case(find_preference(request, "session"), "passive");
 }
 
+bool quo_prefers_fence_check(const struct quo_http_request *request)
+{
+    return equals_any_case(find_preference(request, "check"), "fence");
+}
+
 static bool is_bearer_token_char(uint8_t c)
 {
     const uint8_t lower = c | 0x20;

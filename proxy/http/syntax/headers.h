@@ -70,6 +70,9 @@ bool quo_prefers_representation(const struct quo_http_request *request);
 /* Likewise for session=passive: a write should not wait for the sake of its session token. */
 bool quo_prefers_passive_session(const struct quo_http_request *request);
 
+/* Whether a check of an atomic batch is that of a fencing token: check=fence. */
+bool quo_prefers_fence_check(const struct quo_http_request *request);
+
 /* "Authorization: Bearer TOKEN" (RFC 6750 section 2.1). Pure.
  */
 
