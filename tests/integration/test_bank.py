@@ -49,8 +49,7 @@ class Commands(BankTest):
                          (1, "bank: ada has 100, less than 101"))
         for words, why in ((("q", "ada", "eda", 1), "eda has no account"),
                            (("r", "eda", "ada", 1), "eda has no account"),
-                           (("p", "vault", "ada", 5), "already is a payment p"),
-                           (("q", "ada", "eda", 2), "already is a refused payment q")):
+                           (("p", "vault", "ada", 5), "already is a payment p")):
             self.assertRaisesRegex(bank.Refused, why, self.bank.pay, *words)
         self.assertEqual(self.command("statement ada")[1].split(), ["+100", "p", "100", "balance"])
         self.assertEqual(self.command("audit"), (0, "the books are right"))
@@ -60,6 +59,20 @@ class Commands(BankTest):
         for name in 2 * ["caf\u00e9", 256 * "p"]:
             self.bank.pay(name, "vault", "ada", 1)
         self.assertEqual(self.q.counter("bank", "account/ada"), 103)
+
+    def test_a_repetition_is_not_blamed_for_what_its_payment_has_done(self):
+        """The rent was paid by the bank of release 0.8.0, which wrote these lines."""
+        record = json.dumps({"payment": "rent", "payer": "ann", "payee": "zoe", "amount": 80})
+        self.q.put("bank", "account/ann", "100")
+        self.addCleanup(self.q.delete_prefix, "bank", "account/")
+        self.addCleanup(self.q.delete_prefix, "bank", "entry/")
+        self.q.transaction([quorate.Line.add("bank", "account/ann", -80),
+                            quorate.Line.add("bank", "account/zoe", 80),
+                            *(quorate.Line.put("bank", f"{folder}/rent", record)
+                              for folder in ("entry/ann", "entry/zoe"))], idempotency_key="rent")
+        self.assertEqual(self.bank.pay("rent", "ann", "zoe", 80), 20)
+        self.assertEqual([self.bank.pay("gas", "ann", "zoe", 15) for _ in range(2)], [5, 5])
+        self.assertEqual(self.bank.statement("zoe"), ([("rent", 80), ("gas", 15)], 95))
 
     def test_a_statement_has_no_payment_that_only_a_snapshot_shows(self):
         """This is how a payment looks that was in progress in the snapshot, and then refused."""
@@ -149,7 +162,8 @@ class Killed(BankTest):
         for name in names:
             entries = {key: by if payee == name else -by for key, (payer, payee, by) in paid.items()
                        if name in (payer, payee)}
-            self.assertEqual(self.bank.statement(name),
+            shown, balance = self.bank.statement(name)
+            self.assertEqual((sorted(shown), balance),
                              (sorted(entries.items()), sum(entries.values())))
         wait_until(lambda: not list(self.q.keys("bank", "outbox/")), 60, "the outbox is empty")
         self.assertEqual(self.q.counter("bank", "delivered"), len(paid))

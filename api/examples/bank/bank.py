@@ -5,7 +5,8 @@ at a time empties. Any number of these programs may run at once, and die at any 
 Its keys, all in one namespace of kind cas:
 
     account/NAME           the balance, a counter
-    entry/NAME/PAYMENT     a line of the account's statement
+    payment/PAYMENT        the marker, which exists exactly if the money has moved
+    entry/NAME/...         a line of the account's statement, named by its time and payment
     outbox/PAYMENT         a message that still has to be delivered
     lock/outbox            the lock of the worker that delivers them, with lock/outbox.fence
     delivered              how many were, a counter
@@ -16,7 +17,6 @@ add up to zero.
 import argparse
 import collections
 import contextlib
-import hashlib
 import json
 import os
 import re
@@ -28,6 +28,9 @@ from typing import Any, Callable, Dict, List, Optional, Tuple, TypeVar
 from quorate import ConditionFailed, Line, Lock, NotFound, Quorate, QuorateError, Value
 
 NAMESPACE, VAULT = "bank", "vault"
+# The bank of release 0.8.0 named its entries entry/NAME/PAYMENT. Later ones begin with the last
+# character of Unicode, so that they sort behind those.
+LATER = "\U0010ffff"
 T = TypeVar("T")
 
 
@@ -56,13 +59,6 @@ def check_name(name: str) -> str:
     return name
 
 
-def key_of(payment: str) -> str:
-    """Idempotency keys are short and ASCII, so other names are hashed. Only a hash has a slash."""
-    if payment.isascii() and payment.isprintable() and len(payment) <= 255:
-        return payment
-    return "sha256/" + hashlib.sha256(payment.encode()).hexdigest()
-
-
 def share(name: str, entry: Value) -> int:
     """Returns what a payment adds to this account."""
     return int(entry.json()["amount"]) * (1 if entry.json()["payee"] == name else -1)
@@ -77,30 +73,36 @@ class Bank:
         insist(lambda: self.q.add(NAMESPACE, f"account/{check_name(name)}", 0))
 
     def pay(self, payment: str, payer: str, payee: str, amount: int) -> int:
-        """Returns the payer's new balance. `payment` names it: if the program dies, call this again
-        with the same arguments, and the money moves once."""
+        """Returns the payer's balance. `payment` names it: call this again with the same arguments,
+        after a crash or a restore, and the money moves once."""
         if amount <= 0 or check_name(payer) == check_name(payee):
             raise Refused("a payment needs a positive amount and two different accounts")
         record = json.dumps({"payment": check_name(payment), "payer": payer, "payee": payee,
                              "amount": amount})
+        # In the bank of release 0.8.0, the payer's entry was the marker.
+        markers = [Line.put(NAMESPACE, f"payment/{payment}", record, only_new=True),
+                   Line.check(NAMESPACE, f"entry/{payer}/{payment}", only_new=True)]
+        entry = f"{LATER}{time.time_ns():020}/{payment}"
         # Without if_match, a mistyped account would be created.
         lines = [Line.add(NAMESPACE, f"account/{payer}", -amount, if_match="*",
                           min=None if payer == VAULT else 0),
-                 Line.add(NAMESPACE, f"account/{payee}", amount, if_match="*")]
-        # The cluster remembers the idempotency key for a day, and the entries remember it for good.
-        lines += [Line.put(NAMESPACE, f"{folder}/{payment}", record, only_new=True)
-                  for folder in (f"entry/{payer}", f"entry/{payee}", "outbox")]
+                 Line.add(NAMESPACE, f"account/{payee}", amount, if_match="*"), *markers,
+                 *(Line.put(NAMESPACE, key, record) for key in (
+                     f"entry/{payer}/{entry}", f"entry/{payee}/{entry}", f"outbox/{payment}"))]
+        # The key names only these attempts. An older one would be replayed even after a restore has
+        # undone the payment.
+        attempts = uuid.uuid4().hex
         try:
-            return insist(lambda: self.q.transaction(lines, idempotency_key=key_of(payment)))[0]
-        except QuorateError as error:
+            return insist(lambda: self.q.transaction(lines, idempotency_key=attempts))[0]
+        except ConditionFailed as error:
+            line = error.failed_line
             if error.slug == "counter-bound":
                 raise Refused(f"{payer} has {error.value}, less than {amount}") from None
-            if isinstance(error, ConditionFailed) and error.failed_line.op == "add":
-                raise Refused(f"{error.failed_line.key.split('/')[1]} has no account") from None
-            if isinstance(error, ConditionFailed) or error.earlier_outcome:
-                kind = "refused payment" if error.earlier_outcome == "not-applied" else "payment"
-                raise Refused(f"there already is a {kind} {payment}") from None
-            raise
+            if line not in markers:
+                raise Refused(f"{line.key.split('/')[1]} has no account") from None
+        if insist(lambda: self.q.get(NAMESPACE, line.key)).text != record:
+            raise Refused(f"there already is a payment {payment}, with other accounts or amounts")
+        return insist(lambda: self.q.counter(NAMESPACE, f"account/{payer}"))
 
     def _at_one_moment(self, read: Callable[[str], T]) -> T:
         """If a node of the snapshot fails, everything is read again from another one."""

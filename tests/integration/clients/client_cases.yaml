@@ -100,6 +100,9 @@ arguments:
   idempotency_key:
     right: [~, 0, 'a "b" \ c']
     wrong: ["", true, 1.5, ü, "a\nb", !times [256, a], [a]]
+  marker:
+    right: [~, paid/1, !hex ff]
+    wrong: ["", 5, [a]]
   on_receipt:
     right: [~, !function ""]
     wrong: [true, []]
@@ -373,6 +376,21 @@ cases:
     - {transaction: [!each [101, !line {add: [bank, "$k$i", 1]}]], raises: NotApplied,
        error: {slug: bad-body, detail: !matches more than 100 lines}}
     - {counter: [bank, "${k}00000"], gives: 2}
+
+  a marker lets a transaction through once:
+    relay: true
+    steps:
+    - {put: [bank, $k, "80"]}
+    - {transaction: [&rent [!line {add: [bank, "${k}b", 80]}, !line {add: [bank, $k, -80], min: 0}]], marker: "${k}z", gives: [80, 0]}
+    - {transaction: [*rent], marker: "${k}z", gives: []}
+    - {transaction: [*rent], marker: "${k}y", raises: ConditionFailed, error: {line: 2, failed_line: {key: $k}}}
+    - {transaction: [*rent], marker: "${k}z", idempotency_key: $k, raises: TypeError}
+    - {transaction: [[]], marker: "${k}z", raises: TypeError}
+    - {relay: [outage]}
+    - {transaction: [*rent], marker: "${k}z", raises: OutcomeUnknown, error: {idempotency_key: ~}}
+    - {relay: [answer-lost, ~]}
+    - {transaction: [[!line {add: [bank, "${k}b", 1]}]], marker: "${k}x", gives: [81]}
+    - {keys: [bank, $k], limit: 9, gives: [$k, "${k}b", "${k}x", "${k}z"]}
 
   a changed order says what became of the first:
     steps:

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import base64
 import concurrent.futures
+import contextlib
 import dataclasses
 import functools
 import http.server
@@ -249,6 +250,25 @@ class Client:
 
     def session(self, token: Any = None) -> Client:
         return Client(self.program, None, self.program.call(self.target, "session", token))
+
+    @contextlib.contextmanager
+    def lock(self, namespace: str, key: str, **options: Any) -> Iterator[Client]:
+        """The result has only the lock's transaction()."""
+        taken: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        over = threading.Event()
+
+        def work(lock: Reply) -> None:
+            taken.put(Client(self.program, None, lock["target"]))
+            over.wait()
+
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            holder = pool.submit(self.program.call, self.target, "withLock", namespace, key,
+                                 _options(options), Function(work))
+            holder.add_done_callback(lambda _: taken.put(None))
+            try:
+                yield taken.get() or holder.result()
+            finally:
+                over.set()
 
     def __getattr__(self, name: str) -> Any:
         if name in ("token", "was_reset"):

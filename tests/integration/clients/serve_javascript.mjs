@@ -46,6 +46,8 @@ function pack(name, value) {
         return { $value: { ...value, receipt: value.receipt } };
     if (value instanceof AbortSignal)
         return targets.push(value) - 1;
+    if (value?.lost instanceof AbortSignal && !value.target) // This is a lock.
+        return { ...value, target: targets.push(value) - 1 };
     if (value instanceof Receipt)
         return { $receipt: { ...value, fellBack: value.fellBack } };
     return value;

@@ -3,10 +3,11 @@ import { keyOf } from './answers.js';
 import { bytesOf, encode, milliseconds, need, ttlOf } from './arguments.js';
 import { sendBatch, transact } from './batches.js';
 import { Call, newKey } from './call.js';
-import { ConditionFailed, NotApplied, QuorateError, errorOf, isPassing, slugOf,
+import { ConditionFailed, NotApplied, QuorateError, errorOf, isPassing, recast, slugOf,
     unlessNotFound } from './errors.js';
 import { PAUSE_MAX, PAUSE_MIN, WAIT_SECONDS } from './limits.js';
 import { Line, MEMBERS, SentLine, linesOfTransaction, resultOfLine } from './lines.js';
+import { TRANSACTION, withMarker } from './markers.js';
 import { about, aboutListed } from './requests.js';
 import { kindOf, sleepInBackground } from './waits.js';
 
@@ -81,7 +82,13 @@ export class Lease {
     }
 
     async transaction(lines, options) {
-        const call = new Call(options, ['timeout', 'idempotencyKey'], this.#cluster.timeout);
+        const call = new Call(options, TRANSACTION, this.#cluster.timeout);
+        return withMarker(lines, call, (whole) => this.#fenced(whole, call));
+    }
+
+    /* The proxy remembers a former holder's refusal under its Idempotency-Key. So every holder that
+     * meets one goes on with the same next key, and at most one of those takes effect. */
+    async #fenced(lines, call) {
         const given = linesOfTransaction(lines), start = `${encode(this.#namespace)}/kv/`;
         for (const line of given) {
             const sent = new SentLine(MEMBERS.get(line) ?? line), record = sent.record();
@@ -92,12 +99,26 @@ export class Lease {
                 throw new TypeError(`a line has the key ${record.slice(start.length)}, which the ` +
                     'lock itself uses: the lock should have another name than the data');
         }
-        const check = this.#checkOfFence();
-        try {
-            return (await transact(this.#sender, [...given, check], call)).slice(0, -1);
-        } catch (error) {
-            throw error instanceof ConditionFailed && error.failedLine === check ?
-                this.#lose('It has been released, or somebody else has taken it.', error) : error;
+        const check = { ...MEMBERS.get(this.#checkOfFence()), prefer: 'check=fence' }, ownKey = call.key;
+        for (let number = 2; ; number++) {
+            try {
+                return (await transact(this.#sender, [...given, check], call)).slice(0, -1);
+            } catch (error) {
+                if (!(error instanceof QuorateError))
+                    throw error;
+                error.idempotencyKey = ownKey ?? error.idempotencyKey;
+                // Proxies up to 0.8.0 ignore the preference, so the earlier write may be this one.
+                if (error.slug === 'idempotency-key-reused' && call.doubt &&
+                    error.earlierOutcome !== 'not-applied')
+                    throw recast(error, 'unknown');
+                if (!(error instanceof ConditionFailed && error.failedLine === check))
+                    throw error;
+                if (!(ownKey && (error.isReplayed || error.etag === this.token)))
+                    throw this.#lose('It has been released, or somebody else has taken it.', error);
+            }
+            // The key may have no room for a suffix, and not every runtime has a hash function.
+            const digest = [...ownKey].reduce((sum, sign) => 256n * sum + BigInt(sign.charCodeAt(0)), 0n);
+            [call.key, call.doubt] = [`holder-${number}-${digest % 3n ** 80n}`, null];
         }
     }
 
@@ -105,6 +126,22 @@ export class Lease {
 
     async #take(end) {
         await this.#waitForOwnCallers(end);
+        for (let pause = PAUSE_MIN; ; pause = Math.min(2 * pause, PAUSE_MAX)) {
+            try {
+                await this.#undoAttempt();
+                this.token = '';
+                return await this.#takeWhenFree(end);
+            } catch (error) {
+                const left = end - performance.now();
+                if (!(error instanceof QuorateError && isPassing(error)) ||
+                    error.slug === 'not-trusted' || left <= 0)
+                    throw error;
+                await this.#pauses.sleep(Math.min(pause + Math.min(error.retryAfter, TICKET_TTL), left + 1));
+            }
+        }
+    }
+
+    async #takeWhenFree(end) {
         for (let fence, isFirst = true; ; isFirst = false) { // a dead holder may have left a fence
             const isLast = performance.now() >= end;
             const refusal = await this.#attempt(fence, this.#hasQueue && isFirst && !isLast);
@@ -115,8 +152,15 @@ export class Lease {
             const seen = await this.#waitInQueue(end), tried = fence, found = seen.get(this.#fence);
             fence = found?.ttl ? undefined : found?.etag;
             if (isLast && (this.#heldKey(seen) || fence === tried))
-                throw refusal;
+                throw this.#busy(refusal);
         }
+    }
+
+    #busy({ slug, status, outcome, etag, ttl, receipt }) {
+        return errorOf({ type: slug, title: 'The lock is not free',
+            detail: `Others hold the lock ${this.#key} of namespace ${this.#namespace}, or are ahead ` +
+                'in its queue.',
+            do: 'Try again, or give a longer wait.' }, status, outcome, { etag, ttl, receipt });
     }
 
     async #waitForOwnCallers(end) {
@@ -312,7 +356,8 @@ export class Lease {
         }
     }
 
-    async #removeTraces() {
+    /* Gives back what the last attempt has taken, even if its answer was lost. */
+    async #undoAttempt() {
         if (this.#doubt) {
             // Once the attempt has been repeated, it cannot take effect any later.
             await this.#sendAttempt(this.#doubt.lines, this.#doubt.idempotencyKey)
@@ -335,6 +380,11 @@ export class Lease {
                     await this.#send([this.#deletion(this.#key, value.etag)], call());
             }
         }
+    }
+
+    async #removeTraces() {
+        const call = () => this.#call('release', this.#timeout);
+        await this.#undoAttempt();
         if (this.#ticketDue) {
             const [, order] = await this.#send(
                 [this.#deletion(`${this.#queue}.${this.#id}`), this.#changeOfOrder(null)], call());

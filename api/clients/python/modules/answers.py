@@ -121,4 +121,5 @@ def _failure(request: _Request, answer: _Answer) -> QuorateError:
     error.ttl = _seconds_left(answer.headers.get("quorate-ttl"))
     retry = answer.headers.get("retry-after") or ""
     error._retry_after = float(retry) if re.fullmatch("[0-9]{1,6}", retry) else 0.0
+    error._is_replayed = "idempotent-replayed" in answer.headers
     return error

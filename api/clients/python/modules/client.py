@@ -24,6 +24,7 @@ from .following import Follower, _follow, _follow_changes, _follow_prefix, _foll
 from .limits import ELEMENTS_MAX, Key, PAGE, PATCH_TYPE, TIMEOUT
 from .lines import AnyLine
 from .lock import LOCK_SECONDS, Lock, _Lease
+from .markers import _with_marker
 from .pages import _entry, _items, _pages, _read_many
 from .requests import _Request, _about, _as_of, _listing
 from .results import Changes, Entry, OnReceipt, Value
@@ -451,15 +452,20 @@ class Quorate:
         sent again once a later write of its key may have taken effect."""
         return _batch(self._sender, lines, self._sender.begin(timeout, on_receipt))
 
-    def transaction(self, lines: Iterable[AnyLine], *, idempotency_key: Optional[str] = None,
-                    timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> List[Any]:
+    def transaction(self, lines: Iterable[AnyLine], *, marker: Optional[Key] = None,
+                    idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+                    on_receipt: OnReceipt = None) -> List[Any]:
         """Changes 1 to 100 keys of kind cas: all lines take effect, or none. Returns the result of
         each Line, such as its ETag or sum; that is None if the call is repeated after a day and the
         key has forgotten it. A dict gets a dict, as in a batch. If a condition or bound does not
         hold, raises ConditionFailed with `failed_line`. If all lines are `get`, they show the
-        values as of one moment."""
+        values as of one moment.
+
+        A `marker`, such as "paid/17", is one more key that it creates, in the namespace of the
+        first line. If that exists, the transaction has taken effect before, and the result is an
+        empty list. So the call can be repeated at any time, even after a restore."""
         call = self._sender.begin(timeout, on_receipt, idempotency_key)
-        return _transact(self._sender, lines, call)
+        return _with_marker(marker, lines, call, lambda whole: _transact(self._sender, whole, call))
 
     transfer = transaction  # its name in earlier releases
 
@@ -470,8 +476,8 @@ class Quorate:
              wait: Optional[float] = None) -> Iterator[Lock]:
         """Holds a lock, in a namespace of kind cas, for the length of a `with` block. It is renewed
         in the background, and passes on `ttl` seconds after its holder has died or stalled. If it
-        is not free within `wait` seconds, this raises ConditionFailed; None waits for ever. The key
-        must not be used for data."""
+        is not free within `wait` seconds, this raises ConditionFailed; None waits for ever. The
+        wait outlasts outages. The key must not be used for data."""
         lost = threading.Event()
         lease = _Lease(self._sender, namespace, key, ttl, wait, lost.set)
         try:

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import json
 import os
@@ -14,9 +15,10 @@ from .arguments import _bytes, _further_headers, _is_number, _several, _shown, _
 from .batches import TRANSACTION_LINES, _batch, _transact
 from .call import _Call, _Stopped, _new_key
 from .errors import (ConditionFailed, LockLost, NotApplied, NotFound, QuorateError, _error,
-                     _is_passing, _slug)
+                     _is_passing, _recast, _slug)
 from .limits import Key, PAUSE_MAX, PAUSE_MIN, WAIT_SECONDS
 from .lines import AnyLine, Line, _Line, _members_of, _result_of_line
+from .markers import _with_marker
 from .requests import _about
 from .results import OnReceipt, Value
 from .sender import _Sender
@@ -70,9 +72,15 @@ class _Lease:
         self.is_held = self.is_over = False
         self.error: Optional[LockLost] = None
 
-    def transaction(self, lines: Iterable[AnyLine], idempotency_key: Optional[str],
-                    timeout: Optional[float], on_receipt: OnReceipt) -> List[Any]:
+    def transaction(self, lines: Iterable[AnyLine], marker: Optional[Key],
+                    idempotency_key: Optional[str], timeout: Optional[float],
+                    on_receipt: OnReceipt) -> List[Any]:
         call = self._sender.begin(timeout, on_receipt, idempotency_key)
+        return _with_marker(marker, lines, call, lambda whole: self._fenced(whole, call))
+
+    def _fenced(self, lines: Iterable[AnyLine], call: _Call) -> List[Any]:
+        """The proxy remembers a former holder's refusal under its Idempotency-Key. So every holder
+        that meets one goes on with the same next key, and at most one of those takes effect."""
         given = list(itertools.islice(_several("lines", lines), TRANSACTION_LINES))
         for line in map(_Line, given):
             namespace, _, key = line.record()
@@ -80,13 +88,27 @@ class _Lease:
                     (key in (self._key, self._fence) or key.startswith(self._queue)):
                 raise ValueError(f"a line has the key {_shown(key)}, which the lock itself uses: "
                                  "the lock should have another name than the data")
-        check = Line.check(self._namespace, self._fence, if_match=self.token)
-        try:
-            return _transact(self._sender, [*given, check], call)[:-1]
-        except ConditionFailed as error:
-            if error.failed_line is not check:
-                raise
-            raise self._lose("It has been released, or somebody else has taken it.") from None
+        check = {**_members_of(Line.check(self._namespace, self._fence, if_match=self.token)),
+                 "prefer": "check=fence"}
+        own_key, number = call.key, 1
+        while True:
+            try:
+                return _transact(self._sender, [*given, check], call)[:-1]
+            except QuorateError as last:
+                error = last
+            error.idempotency_key = own_key or error.idempotency_key
+            if error.slug == "idempotency-key-reused" and call.doubt and \
+                    error.earlier_outcome != "not-applied":
+                # Proxies up to 0.8.0 ignore the preference, so the earlier write may be this one.
+                raise _recast(error, "unknown")
+            if not (isinstance(error, ConditionFailed) and error.failed_line is check):
+                raise error
+            if not (own_key and (error._is_replayed or error.etag == self.token)):
+                raise self._lose("It has been released, or somebody else has taken it.")
+            number += 1
+            # The key may have no room for a suffix, and JavaScript has no hash function at hand.
+            digest = int.from_bytes(own_key.encode(), "big") % 3 ** 80
+            call.key, call.doubt = f"holder-{number}-{digest}", None
 
     # With asyncio
 
@@ -127,6 +149,22 @@ class _Lease:
             callers[self._turn] = None
             next(iter(callers)).set()
         self._turn.wait_until(self._wait_end)
+        pause = PAUSE_MIN
+        while True:
+            try:
+                self._undo_attempt(time.monotonic() + self._timeout)
+                self.token = ""
+                return self._take_when_free()
+            except QuorateError as error:
+                if not _is_passing(error.status, error.slug) or error.slug == "not-trusted" or \
+                        time.monotonic() >= self._wait_end:
+                    raise
+                delay = pause + min(error._retry_after, TICKET_SECONDS)
+            if self.stop.wait_until(min(time.monotonic() + delay, self._wait_end)):
+                raise _Stopped()
+            pause = min(2 * pause, PAUSE_MAX)
+
+    def _take_when_free(self) -> None:
         fence, is_first = None, True  # a dead holder may have left a fence
         while True:
             is_last = time.monotonic() >= self._wait_end
@@ -138,7 +176,15 @@ class _Lease:
             tried, found = fence, seen.get(self._fence)
             fence, is_first = found.etag if found and not found.ttl else None, False
             if is_last and (self._held_key(seen) or fence == tried):
-                raise refusal
+                raise self._busy(refusal)
+
+    def _busy(self, refusal: ConditionFailed) -> ConditionFailed:
+        error = ConditionFailed(
+            refusal.slug, refusal.status, refusal.outcome, "The lock is not free",
+            f"Others hold the lock {_shown(self._key.decode(errors='replace'))} of namespace "
+            f"{self._namespace}, or are ahead in its queue.", "Try again, or give a longer wait.")
+        error.etag, error.ttl, error.receipt = refusal.etag, refusal.ttl, refusal.receipt
+        return error
 
     def _make_way(self) -> None:
         """Lets the client's next caller ask the cluster."""
@@ -331,10 +377,12 @@ class _Lease:
             _waits().sleep(pause, None)
             pause = min(2 * pause, PAUSE_MAX)
 
-    def _remove_traces(self, end: float) -> None:
-        def call(key: Optional[str] = None) -> _Call:
-            return self._call("release", max(end - time.monotonic(), 0.001), key)
+    def _call_until(self, end: float, key: Optional[str] = None) -> _Call:
+        return self._call("release", max(end - time.monotonic(), 0.001), key)
 
+    def _undo_attempt(self, end: float) -> None:
+        """Gives back what the last attempt has taken, even if its answer was lost."""
+        call = functools.partial(self._call_until, end)
         if self._doubt:
             # Once the attempt has been repeated, it cannot take effect any later.
             attempt, first = self._doubt
@@ -352,6 +400,10 @@ class _Lease:
                 value = self._look([self._key], call()).get(self._key)
                 if value and value.value == self._name:
                     self._send([self._deletion(self._key, value.etag)], call())
+
+    def _remove_traces(self, end: float) -> None:
+        call = functools.partial(self._call_until, end)
+        self._undo_attempt(end)
         if self._ticket_due:
             _, order = self._send([self._deletion(self._ticket(self._id), None),
                                    self._change_of_order(None)], call())
@@ -429,8 +481,9 @@ class Lock:
         """Says why the lock was lost, once `lost` is set."""
         return self._lease.error
 
-    def transaction(self, lines: Iterable[AnyLine], *, idempotency_key: Optional[str] = None,
-                    timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> List[Any]:
-        """Like Quorate.transaction(), for 1 to 15 writes. Raises LockLost, and changes nothing, if
-        somebody else has taken the lock since."""
-        return self._lease.transaction(lines, idempotency_key, timeout, on_receipt)
+    def transaction(self, lines: Iterable[AnyLine], *, marker: Optional[Key] = None,
+                    idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+                    on_receipt: OnReceipt = None) -> List[Any]:
+        """Like Quorate.transaction(), with one key less. Raises LockLost, and changes nothing, if
+        somebody else has taken the lock since. Any later holder can repeat the call."""
+        return self._lease.transaction(lines, marker, idempotency_key, timeout, on_receipt)
