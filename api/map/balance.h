@@ -53,7 +53,7 @@ static inline struct quo_zone *zone_of(const struct quo_balance *b, uint32_t num
     return &b->spread.zones[load_of(b, number)->zone - 1];
 }
 
-/* Whether some zone has several nodes. */
+/* Returns whether some zone has several nodes. */
 static inline bool quo_balance_has_zones(const struct quo_balance *balance)
 {
     return balance->spread.zone_count < balance->node_count;

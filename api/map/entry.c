@@ -1,3 +1,4 @@
+/* Encodes, decodes and compares the entries that list a partition's replicas. */
 #include "quorate/cluster.h"
 
 /* Offsets; the two lists of replicas follow. */

@@ -1,3 +1,4 @@
+/* Computes digests of entries, by which two processes tell whether theirs agree. */
 #include "quorate/cluster.h"
 
 /* Inlined so that this object needs no symbol of a library. */

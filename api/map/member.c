@@ -1,3 +1,4 @@
+/* Turns a member's identity into a DNS name, and looks for it in a certificate. */
 #include "quorate/member.h"
 
 #include <inttypes.h>

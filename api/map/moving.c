@@ -1,3 +1,4 @@
+/* Encodes and decodes what a node reports about a moving partition. */
 #include "quorate/moving.h"
 
 void quo_moving_encode_progress(const struct quo_moving *item, uint8_t *out)

@@ -1,3 +1,4 @@
+/* Encodes, decodes and searches the rows of a snapshot's read set. */
 #include "quorate/snapshot.h"
 
 enum { AT_COUNTED = 0, AT_SIZE = 2, AT_ENTRY = 3 };

@@ -9,7 +9,8 @@
 /* A zone. Its number is its index in the list plus 1. */
 struct quo_zone {
     uint32_t nodes; /* The number of staying nodes. */
-    /* By n, how many of a key's first n replicas the zone must have, and may have. */
+    /* For each n, these say how many of a key's first n replicas the zone must have, and may
+     * have. */
     uint8_t least[QUO_REPLICAS_MAX + 1], most[QUO_REPLICAS_MAX + 1];
     /* The rest is for quo_balance_replicas, and counts the replicas of all partitions together. */
     uint32_t held, held_least, held_most;

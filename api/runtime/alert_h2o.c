@@ -1,3 +1,4 @@
+/* Sends a TLS alert straight to a connection's socket, without waiting. */
 #include <sys/socket.h>
 
 #include "api/runtime/loop_h2o.h"

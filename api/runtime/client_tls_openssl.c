@@ -1,3 +1,4 @@
+/* Checks the files that a program needs as a TLS client. */
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Finds listeners that other machines can reach, and files that anybody can read. */
 #include "quorate/exposure.h"
 
 #include <arpa/inet.h>

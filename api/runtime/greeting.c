@@ -1,3 +1,4 @@
+/* Connects to a node once, to ask for its id and its gauges. */
 #include "quorate/greeting.h"
 
 #include <inttypes.h>

@@ -1,3 +1,5 @@
+/* Loads and reloads the certificates for TLS between a cluster's members, and watches their
+ * expiry. */
 #include "quorate/member_tls.h"
 
 #include <inttypes.h>

@@ -1,3 +1,4 @@
+/* Tells the service manager when the program is ready, reloading or stopping. */
 #include "quorate/program.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Computes SHA-256 with OpenSSL. */
 #include <openssl/evp.h>
 #include <pthread.h>
 

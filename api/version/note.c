@@ -1,3 +1,4 @@
+/* Encodes and decodes notes, the records of operations that have left a ring. */
 #include "quorate/note.h"
 
 /* Inlined so that this object needs no symbol of a library. */

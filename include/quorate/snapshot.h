@@ -53,7 +53,7 @@ bool quo_read_set_row_decode_next(struct quo_slice read_set, size_t *at,
                                   struct quo_read_set_row *ret);
 /* Returns the replica's bit in `counted`, or 0 if it is not in the entry. */
 uint16_t quo_read_set_replica_bit(const struct quo_entry *entry, uint64_t replica);
-/* Whether the replica is read for a namespace of `n` replicas. */
+/* Returns whether the replica is read for a namespace of `n` replicas. */
 bool quo_read_set_has_replica(const struct quo_read_set_row *row, uint64_t replica, uint8_t n);
 
 #endif

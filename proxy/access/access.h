@@ -14,7 +14,7 @@
 
 enum quo_right {
     QUO_RIGHT_READ = 1u << 0, /* Keys, counters, timelines and sets. */
-    /* The same data. It includes READ, because responses to writes show values. */
+    /* This right covers the same data, and includes READ, since answers to writes show values. */
     QUO_RIGHT_WRITE = 1u << 1,
     QUO_RIGHT_WATCH = 1u << 2,   /* The cluster's metrics and pages. */
     QUO_RIGHT_OPERATE = 1u << 3, /* Changes to the cluster. */
@@ -66,7 +66,7 @@ struct quo_access {
     char sha256[2 * QUO_SHA256_SIZE + 1]; /* The file's hash, in hexadecimal. */
     uint64_t digest;                      /* Its first 64 bits. */
     const struct quo_issued *issued;      /* The cluster's tokens (issued.h), or NULL. */
-    /* They have not been read since the start, so any of them may have been revoked. */
+    /* The cluster's tokens have not been read since the start, so any may have been revoked. */
     bool awaits_issued;
 };
 
@@ -75,7 +75,7 @@ struct quo_shown {
     const uint8_t *sha256;   /* The token's hash, or NULL if there is no token. */
     const void *certificate; /* NULL if there is none. */
     bool is_trusted;         /* The certificate is valid and comes from a trusted CA. */
-    /* Whether it was issued to `name`. */
+    /* Returns whether the certificate was issued to `name`. */
     bool (*has_name)(const void *certificate, const char *name);
 };
 

@@ -21,8 +21,8 @@ struct quo_issued_token {
     uint8_t sha256[QUO_SHA256_SIZE];
     struct quo_slice line, name, rights; /* These point into the list's text. */
     bool is_revoked;
-    /* It holds the token's identity. NULL if the token is revoked, or has a right of a later
-     * release. */
+    /* This table holds the token's identity. It is NULL if the token is revoked, or has a right of
+     * a later release. */
     struct quo_access *table;
 };
 

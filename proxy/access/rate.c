@@ -1,3 +1,4 @@
+/* Limits the rate of an identity's requests. */
 #include "proxy/access/access.h"
 
 #define SECOND_NS 1000000000u

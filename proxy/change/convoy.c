@@ -118,8 +118,8 @@ static bool intent_has_opid(const struct quo_intent *intent, const struct quo_op
     return false;
 }
 
-/* What may be needed to settle another intent waits only if this one names its operation. Otherwise
- * two intents could wait for each other's decision. */
+/* A write that may be needed to settle another intent waits only if this key's intent names its
+ * operation. Otherwise two intents could wait for each other's decision. */
 bool quo_convoy_blocks_change(const struct quo_changing *a)
 {
     const struct quo_write *change = a->change;

@@ -51,7 +51,8 @@ struct quo_intent {
 
 /* A line says what one member of a convoy does to one key. */
 struct quo_intent_line {
-    /* It has the batch's id, and a digest whose QUO_PART_LINES are the line's number, from 1. */
+    /* The write has the batch's id, and a digest whose QUO_PART_LINES are the line's number, from
+     * 1. */
     struct quo_write write;
     uint8_t member;
 };
@@ -65,8 +66,8 @@ size_t quo_intent_line_decode(const struct quo_intent *intent, size_t at,
 
 #define QUO_ATTEMPT_HEEDS_CUTOFF 0x80u
 
-/* Whether all attempts that rely on it know of cutoffs. Older releases clear the bit when they
- * share an intent. */
+/* Returns whether all attempts that rely on it know of cutoffs. Older releases clear the bit when
+ * they share an intent. */
 static inline bool quo_intent_supports_attempt_cutoff(const struct quo_intent *intent)
 {
     return (intent->attempt.bytes[0] & QUO_ATTEMPT_HEEDS_CUTOFF) != 0;
@@ -92,7 +93,7 @@ void quo_intent_encode(const struct quo_intent *intent, uint8_t *out);
 /* Decodes a record's intent. Returns false, with *ret untouched, if it has none or a malformed one.
  * *ret borrows from the record. */
 bool quo_intent_decode(const struct quo_record *record, struct quo_intent *ret);
-/* The same, but only an intent of this operation. */
+/* Works like quo_intent_decode, but accepts only an intent of this operation. */
 bool quo_intent_decode_if_opid(const struct quo_record *record, const struct quo_opid *opid,
                                struct quo_intent *ret);
 

@@ -1,3 +1,4 @@
+/* Asks the surviving replicas how complete they are, to tell an operator what a loss may cost. */
 #include "proxy/cluster/inquiry.h"
 
 #include <stdio.h>

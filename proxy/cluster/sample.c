@@ -1,3 +1,4 @@
+/* Estimates the size of a plan from the sizes of a few partitions. */
 #include "proxy/cluster/inquiry.h"
 
 #include "proxy/service/nodes/survey.h"

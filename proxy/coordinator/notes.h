@@ -1,11 +1,11 @@
-/* What a proposer knows about its key's notes: operations with an Idempotency-Key that have left
- * the ring (note.h; api/protocol/ring.md, "Notes"). This is valid for one ballot only. */
+/* Holds what a proposer knows about its key's notes: operations with an Idempotency-Key that have
+ * left the ring (note.h; api/protocol/ring.md, "Notes"). This is valid for one ballot only. */
 #ifndef QUORATE_COORDINATOR_NOTES_H
 #define QUORATE_COORDINATOR_NOTES_H
 
 #include "quorate/ring.h"
 
-/* Whether this operation has a note. */
+/* This says whether this operation has a note. */
 enum quo_recall {
     QUO_RECALL_NOT_ASKED = 0,
     QUO_RECALL_FOUND,   /* `entry` holds the decision. */
@@ -13,7 +13,7 @@ enum quo_recall {
     QUO_RECALL_NOBODY,  /* The replicas have refused to look. */
 };
 
-/* Whether notes have been stored for the entries that are to leave the ring. */
+/* This says whether notes have been stored for the entries that are to leave the ring. */
 enum quo_noting {
     QUO_NOTING_NOT_TRIED = 0,
     QUO_NOTING_DONE,    /* They are on disk on a write quorum. */

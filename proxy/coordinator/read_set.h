@@ -16,7 +16,7 @@ static inline quo_quorums quo_quorums_of_namespace(const struct quo_namespace *n
  * map may have only one of the two. */
 quo_quorums quo_quorums_of_growth(const struct quo_growth *growth);
 
-/* Whether the counted replicas are enough for a strong read with each of these quorums. */
+/* Returns whether the counted replicas are enough for a strong read with each of these quorums. */
 bool quo_read_set_has_quorums(const struct quo_read_set_row *row, quo_quorums quorums);
 
 /* Merges one node's report, `own`, into `row`, which starts zeroed. Only replicas with the newest

@@ -27,7 +27,7 @@ struct quo_proxy_common {
     struct quo_listeners peers_listeners[QUO_LOOPS_MAX]; /* For connections from other proxies. */
 };
 
-/* Whether the map lists this proxy, so that others hand it their writes. */
+/* Returns whether the map lists this proxy, so that others hand it their writes. */
 static inline bool quo_proxy_is_in_map(const struct quo_proxy_common *common)
 {
     return common->own != UINT32_MAX;

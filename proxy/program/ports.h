@@ -1,4 +1,4 @@
-/* Where the proxy listens, and how many clients it can serve. */
+/* Decides where the proxy listens, and how many clients it can serve. */
 #ifndef QUORATE_PROGRAM_PORTS_H
 #define QUORATE_PROGRAM_PORTS_H
 

@@ -315,7 +315,7 @@ static void start_copying_next_key(struct quo_copy *copy)
     copy->rules->start_key(copying);
 }
 
-/* Whether something could be sent, if the rate allows it. */
+/* Returns whether something could be sent, if the rate allows it. */
 static bool has_request_to_send(const struct quo_copy *copy)
 {
     return copy->step == QUO_COPY_ASK || (copy->step == QUO_COPY_KEYS && copy->keys != NULL &&

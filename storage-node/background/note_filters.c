@@ -74,7 +74,7 @@ static void start_scan(struct quo_server *server, uint32_t partition)
     scan->lo_len = sizeof scan->hi;
 }
 
-/* It goes on behind the last partition, so that one busy partition cannot take all turns. */
+/* The search begins after the last scanned partition, so that a busy one cannot take all turns. */
 static void start_next_scan(struct quo_server *server)
 {
     const struct quo_note_scan *scan = &server->background->note_scan;

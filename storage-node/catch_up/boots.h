@@ -34,7 +34,7 @@ static inline bool quo_boot_equal(struct quo_boot a, struct quo_boot b)
     return a.number == b.number && a.random == b.random;
 }
 
-/* Whether `later` is the same boot, further on. */
+/* Returns whether `later` is the same boot, further on. */
 static inline bool quo_boot_is_continued_by(struct quo_boot boot, struct quo_boot later)
 {
     return boot.random == later.random && boot.number < later.number;
@@ -71,7 +71,7 @@ struct quo_mark {
     struct quo_boot boot; /* the last boot that served; none if none has, or it is unreadable */
 };
 
-/* Why the store may have forgotten something. The order matches that of the texts. */
+/* This says why the store may have forgotten something. The order matches that of the texts. */
 enum quo_loss {
     QUO_LOSS_NONE = 0,
     QUO_LOSS_EMPTIED,    /* there was a store, and it is gone */

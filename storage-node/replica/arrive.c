@@ -1,3 +1,5 @@
+/* Tells from a partition's entries whether a replica joins or leaves, and whether it must be
+ * emptied or filled. */
 #include "storage-node/replica/replica.h"
 
 #include "quorate/testpoints.h"

@@ -1,3 +1,5 @@
+/* Makes the view by which a replica without a vote judges copies: without its separate promise and
+ * its gate. */
 #include "storage-node/replica/replica.h"
 
 struct quo_replica_view quo_replica_nonvoting_view(const struct quo_replica_view *view)

@@ -158,7 +158,8 @@ void quo_promises_drop_stored(struct quo_promises *promises, uint64_t sequence)
         drop_promise(promises, promises->leaving.first);
 }
 
-/* They go to the front of `kept`, because they are older than all promises there. */
+/* The promises that were being written go back to the front of `kept`, because they are older than
+ * all promises there. */
 void quo_promises_on_commit_failed(struct quo_promises *promises)
 {
     while (promises->leaving.last != NULL) {

@@ -52,7 +52,7 @@ bool quo_snapshot_has_namespace(const struct quo_server *server,
                                 const struct quo_snapshot *snapshot,
                                 const struct quo_namespace *ns);
 
-/* Whether this node is read for a namespace of `n` replicas in the partition. */
+/* Returns whether this node is read for a namespace of `n` replicas in the partition. */
 static inline bool quo_snapshot_is_node_in_read_set(const struct quo_snapshot *snapshot,
                                                     uint32_t partition, uint8_t n)
 {

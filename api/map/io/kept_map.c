@@ -1,3 +1,4 @@
+/* Keeps a process's newest map in a file, and reads it back at the start. */
 #include "quorate/kept_map.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Reads a map's file, and parses its text. */
 #include "quorate/map_file.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Checks the maps that a running process is offered, and switches to those that it may follow. */
 #include "quorate/map_keeper.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Spreads the newest map between processes, with MAP and MAPPED (api/protocol/maps.md). */
 #include "quorate/map_sharing.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Shares parsed maps between threads, as snapshots with a count of references. */
 #include "quorate/map_snapshot.h"
 
 #include <stdio.h>

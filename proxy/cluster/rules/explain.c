@@ -1,3 +1,4 @@
+/* Tells an operator how far a plan has come, and what it waits for. */
 #include "proxy/cluster/rules/partition.h"
 
 struct wait_list {

@@ -69,7 +69,7 @@ enum quo_move_step quo_move_compute_next_map(const struct quo_map *map,
 bool quo_move_is_step_due(const struct quo_map *map, const struct quo_map *next,
                           uint64_t rested_us);
 
-/* Why a partition, or the end of the plan, is waiting. */
+/* This says why a partition, or the end of the plan, is waiting. */
 enum quo_move_cause {
     QUO_MOVE_FOR_NOTHING = 0, /* It is at its target, or the next step advances it. */
     QUO_MOVE_FOR_ITS_TURN,    /* Other partitions move first. */

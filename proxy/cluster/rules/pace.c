@@ -1,3 +1,4 @@
+/* Decides whether the mover publishes its next map now, or waits for more partitions. */
 #include "proxy/cluster/rules/move.h"
 
 bool quo_move_is_step_due(const struct quo_map *map, const struct quo_map *next, uint64_t rested_us)

@@ -21,7 +21,7 @@ void quo_move_drop_stale_at_target_cache(const struct quo_map *map,
 bool quo_move_is_at_target(const struct quo_map *map, struct quo_move_reports *reports,
                            uint32_t partition);
 
-/* The same, but only from that cache. */
+/* Works like quo_move_is_at_target, but answers only from the cache. */
 bool quo_move_is_cached_as_at_target(const struct quo_move_reports *reports, uint32_t partition);
 
 /* Requires a partition that is not settled. Returns true with its next entry in *ret, except for
@@ -30,7 +30,7 @@ bool quo_move_decide_next_entry(const struct quo_map *map, const struct quo_move
                                 const struct quo_move_quorums *quorums, uint32_t partition,
                                 struct quo_entry *ret, struct quo_move_wait *ret_wait);
 
-/* Whether a leaving node, which holds no partition any more, can leave the map. */
+/* Returns whether a leaving node, which holds no partition any more, can leave the map. */
 bool quo_move_may_node_leave(const struct quo_map *map, const struct quo_move_reports *reports,
                              uint32_t node);
 

@@ -1,3 +1,4 @@
+/* Keeps what the nodes have reported about their moving partitions. */
 #include "proxy/cluster/rules/partition.h"
 #include "quorate/moving.h"
 

@@ -1,3 +1,4 @@
+/* Computes the next map of a plan, and decides when a node may leave the map. */
 #include "proxy/cluster/rules/growth.h"
 #include "proxy/cluster/rules/partition.h"
 

@@ -43,7 +43,7 @@ void quo_dot_key_set(uint8_t *key, size_t len, struct quo_version dot);
  * QUO_REMOVAL_AGE_MS before `now_ms`. */
 struct quo_version quo_dot_removal(struct quo_version seen, uint64_t now_ms);
 
-/* Whether the bytes are the key of a dot; then *ret_element borrows from it. */
+/* Returns whether the bytes are the key of a dot; then *ret_element borrows from it. */
 bool quo_dot_key_parse(struct quo_slice key, struct quo_slice *ret_element,
                        struct quo_version *ret_dot);
 

@@ -1,9 +1,11 @@
+/* Begins a proposer's ballots, and backs off or forwards the write when one is lost. */
 #include "proxy/coordinator/backoff.h"
 #include "proxy/coordinator/rmw/rmw_internal.h"
 
-/* So often the backoff of an operation doubles that may be on some replica. */
+/* The backoff doubles at most this many times if some replica may have accepted the operation. */
 #define SENT_TIMES_MAX 3u
-/* So often it doubles if the quorum is far away, where a timeout lasts few round trips. */
+/* The backoff doubles at most this many times if the quorum is far away, where a timeout lasts few
+ * round trips. */
 #define FAR_TIMES_MAX 2u
 /* A split vote waits for the remaining replicas for so many typical round trips. */
 #define SPLIT_ROUND_TRIPS 4u
@@ -46,8 +48,8 @@ void quo_rmw_begin_two_phase_ballot(struct quo_rmw *rmw, struct quo_effects *eff
     rmw->warm = false;
     rmw->next = QUO_VERSION_NONE;
     rmw->notes.noting = QUO_NOTING_NOT_TRIED;
-    /* What is noted stays so. What was not before the promises may be by the time they are there.
-     */
+    /* A note that was found stays true. If none was found, one may be made before the new promises
+     * arrive, so the proposer has to ask again [N3]. */
     if (rmw->notes.recall != QUO_RECALL_FOUND && !QUO_MUTANT(RECALL_BEFORE_PROMISES))
         rmw->notes.recall = QUO_RECALL_NOT_ASKED;
     quo_rmw_request_ballot_version(rmw, effects);
@@ -80,8 +82,8 @@ void quo_rmw_forward_to_proposer(struct quo_rmw *rmw, uint64_t now_us, struct qu
     rmw->first_elsewhere = lowest_foreign_ballot(rmw);
     rmw->phase = QUO_RMW_FORWARD;
     struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_FORWARD);
-    /* What may have been accepted already is not started with an old promise, and its history must
-     * reach back no further than that. */
+    /* If an ACC may have been accepted, the other proposer is told its first ballot. It must not
+     * start from an older promise, and needs the key's history only from that ballot on. */
     effect->first = rmw->sent ? rmw->first : rmw->first_elsewhere;
     effect->sent = rmw->sent;
 }
@@ -96,9 +98,9 @@ uint64_t quo_rmw_split_vote_wait_us(const struct quo_rmw *rmw)
     return QUO_MAX(SPLIT_ROUND_TRIPS * round_trip_us(rmw), QUO_SLOW_MIN_US);
 }
 
-/* What is on some replica must not wait for long: the record tells of few operations, and others go
- * on. An accept that another proposer is about to send gets its time, or its next ballot would
- * refuse ours in turn. */
+/* An operation that some replica may have accepted must not wait long, or other writes would push
+ * its entry out of the ring. A rival that is about to send its ACC gets one more round trip, or its
+ * next ballot would preempt ours in turn. */
 static uint64_t backoff_us(struct quo_rmw *rmw)
 {
     uint32_t times = rmw->sent ? QUO_MIN(rmw->preempted, SENT_TIMES_MAX) : rmw->preempted;
@@ -142,7 +144,7 @@ static void retry_when_outbid(struct quo_rmw *rmw, uint64_t now_us, struct quo_e
         quo_rmw_begin_two_phase_ballot(rmw, effects);
 }
 
-/* Whether a lost vote would not be lost, had these not refused. */
+/* Returns whether the vote would not be lost if these replicas had not refused. */
 static bool is_vote_lost_due_to_refusals(const struct quo_tally *tally, quo_members refused)
 {
     struct quo_tally without = *tally;
@@ -151,8 +153,8 @@ static bool is_vote_lost_due_to_refusals(const struct quo_tally *tally, quo_memb
     return quo_tally_vote(&without) != QUO_VOTE_LOST;
 }
 
-/* Whether waiting for the others is worth it although the quorum is lost: while all that came are
- * refusals, the rest may make it certain that nothing happened. */
+/* Returns whether the remaining replies are worth waiting for, although the quorum is lost. If all
+ * replies so far are refusals, the rest may prove that no replica has accepted. */
 static bool may_all_still_refuse(const struct quo_rmw *rmw)
 {
     quo_members silent = rmw->asked & (quo_members)~quo_tally_voted(&rmw->acks);
@@ -191,8 +193,8 @@ static bool needs_slow_replicas(const struct quo_rmw *rmw, const struct quo_tall
            quo_tally_would_win(tally->sets, rmw->plan.prompt, tally->need) == QUO_VOTE_WON;
 }
 
-/* Whether the replicas that have answered an open vote could all agree to a higher ballot. The
- * others may be silent without being known as slow: only reads measure that. */
+/* Returns whether the replicas that have answered an open vote could all agree to a higher ballot.
+ * The others may be silent without being known as slow: only reads measure that. */
 static bool is_vote_split(const struct quo_rmw *rmw, const struct quo_tally *tally)
 {
     return !QUO_MUTANT(SPLIT_VOTE_AWAITED) &&

@@ -1,3 +1,4 @@
+/* Tracks whether some replica may have accepted the ACC of a ballot that was lost. */
 #include "proxy/coordinator/rmw/rmw_internal.h"
 
 /* The ballots of an earlier proposer of this operation still count if it may have sent an ACC or,

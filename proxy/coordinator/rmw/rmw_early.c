@@ -15,7 +15,8 @@ void quo_rmw_plan_early_accept(struct quo_rmw *rmw)
     rmw->early.state = is_possible ? QUO_EARLY_POSSIBLE : QUO_EARLY_NONE;
     if (!is_possible)
         return;
-    /* Its answer must not be confused with a promise, or with the answer to any later request. */
+    /* The answer to an early ACC must not be confused with a promise, or with the answer to any
+     * later request. */
     rmw->early.round = QUO_MUTANT(EARLY_SHARES_ROUND) ? (uint16_t)(rmw->round + 1) : ++rmw->round;
     rmw->early.ack_round = 0;
 }

@@ -1,4 +1,4 @@
-/* What the files of the read-modify-write share.
+/* Declares what the files of the read-modify-write share.
  *
  *   rmw.c          events, and what is decided about the record found
  *   rmw_ballot.c   a ballot begins, is lost, gives way
@@ -10,7 +10,7 @@
  *   rmw_doubt.c    whether an ACC that was lost may be on some replica
  *   rmw_answer.c   how it ends
  *
- * Whatever may answer says so; nothing else may be done with the operation in that step then.
+ * A function that may answer says so. After it has, that step must leave the operation alone.
  */
 #ifndef QUORATE_COORDINATOR_RMW_INTERNAL_H
 #define QUORATE_COORDINATOR_RMW_INTERNAL_H
@@ -41,7 +41,8 @@ static inline bool quo_rmw_may_use_warm_promises(const struct quo_rmw *rmw)
     return rmw->plan.kind == QUO_KIND_CAS || QUO_MUTANT(WARM_IN_MIXED);
 }
 
-/* Whether it competes from afar with a known rival. A read becomes a proposer only for that. */
+/* Returns whether the proposer competes from afar with a known rival. A read always does, since it
+ * becomes a proposer only after it has met one. */
 static inline bool quo_rmw_has_far_rival_proposer(const struct quo_rmw *rmw)
 {
     return rmw->plan.far_us != 0 && (rmw->preempted > 0 || rmw->options.purpose == QUO_RMW_READ);
@@ -52,7 +53,7 @@ static inline bool quo_rmw_is_awaiting_replica(const struct quo_rmw *rmw, uint8_
     return quo_members_has(quo_rmw_waiting(rmw), member);
 }
 
-/* Members that showed the newest record as one that is on their disk. */
+/* Returns the members that showed the newest record, and have it on disk. */
 static inline quo_members quo_rmw_durable_holders_of_newest(const struct quo_rmw *rmw)
 {
     return quo_query_holders(&rmw->promises, rmw->promises.newest) & rmw->promises.durable;
@@ -69,26 +70,26 @@ static inline void quo_rmw_raise_seen_version(struct quo_rmw *rmw,
 
 /* Asks for the version that the ballot needs: a cold ballot itself, or what follows a warm one. */
 void quo_rmw_request_ballot_version(struct quo_rmw *rmw, struct quo_effects *effects);
-/* Starts at TAG, without anything from before. */
+/* Begins a ballot with both phases, starting at TAG, without an earlier promise. */
 void quo_rmw_begin_two_phase_ballot(struct quo_rmw *rmw, struct quo_effects *effects);
-/* A phase begins: its messages are of the next round. */
+/* Begins a phase, whose messages get the next round number. */
 void quo_rmw_begin_next_round(struct quo_rmw *rmw, struct quo_effects *effects);
-/* From this ballot on, ACCs of the operation may leave, or may have left elsewhere. */
+/* Notes that ACCs of the operation may be sent, here or elsewhere, from this ballot on. */
 void quo_rmw_record_first_ballot(struct quo_rmw *rmw, struct quo_version ballot);
-/* Whether there may be another ballot; if not, it has answered. What this one may have left behind
- * is remembered. */
+/* Returns whether the operation may try another ballot; if not, it has been answered. Remembers
+ * whether some replica may have accepted the present ballot. */
 bool quo_rmw_prepare_retry(struct quo_rmw *rmw, struct quo_effects *effects);
 /* Hands the operation on. May answer. */
 void quo_rmw_forward_to_proposer(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
-/* Another proposer got in between: waits, or hands the operation on. May answer. */
+/* Waits, or forwards the operation, after another proposer has preempted it. May answer. */
 void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* Returns whether the vote of PREP or ACC is won. If it is lost, or split and not worth waiting
  * for, the ballot is given up. May answer unless it is won. */
 bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
                         struct quo_effects *effects);
-/* How long a vote that is split waits for the remaining replicas. */
+/* Returns how long a vote that is split waits for the remaining replicas. */
 uint64_t quo_rmw_split_vote_wait_us(const struct quo_rmw *rmw);
-/* A member refused: remembers why, for the case that the quorum is lost. */
+/* Remembers why a member refused, in case the quorum is lost. */
 void quo_rmw_record_replica_refusal(struct quo_rmw *rmw, uint8_t member,
                                     const struct quo_msg_reply *reply, enum quo_status status);
 
@@ -98,15 +99,15 @@ void quo_rmw_begin_prepare(struct quo_rmw *rmw, uint64_t now_us, struct quo_effe
 void quo_rmw_on_promise(struct quo_rmw *rmw, const struct quo_event *event,
                         struct quo_effects *effects);
 void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
-/* The change is to be applied: to what the promises showed, or of a warm start to what the driver
- * has. */
+/* Has the change applied to the record that the promises showed or, in a warm start, to the one
+ * that the driver remembers. */
 void quo_rmw_apply(struct quo_rmw *rmw, struct quo_effects *effects);
 
 /* rmw_early.c */
 
 /* Decides whether this ballot may have an early ACC. Call it just before the round of PREP. */
 void quo_rmw_plan_early_accept(struct quo_rmw *rmw);
-/* Whether the promises so far call for an early ACC [P7]. */
+/* Returns whether the promises so far call for an early ACC [P7]. */
 bool quo_rmw_is_early_accept_due(const struct quo_rmw *rmw);
 /* Sends the early ACC if the decision is to write. Any other decision waits for a quorum. */
 void quo_rmw_send_early_accept(struct quo_rmw *rmw, enum quo_decision decision,
@@ -131,17 +132,18 @@ void quo_rmw_on_hidden(struct quo_rmw *rmw, const struct quo_event *event,
 
 /* rmw_held.c */
 
-/* A write of several keys holds the key: waits. May answer. */
+/* Waits while a transaction holds the key. May answer. */
 void quo_rmw_wait_for_held_key(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
-/* It is time to look whether the key is still held. May answer. */
+/* Asks the replicas whether the key is still held. May answer. */
 void quo_rmw_poll_held_key(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
-/* A replica's answer to such a look. Unless it shows that nothing has changed, begins again. */
+/* Takes a replica's answer to that question. The write begins again unless the answer shows that
+ * nothing has changed. */
 void quo_rmw_on_poll_reply(struct quo_rmw *rmw, const struct quo_event *event,
                            struct quo_effects *effects);
 
 /* rmw.c */
 
-/* Whether the record that the change is applied to is known to be on a write quorum. */
+/* Returns whether the record that the change is applied to is known to be on a write quorum. */
 bool quo_rmw_is_chosen(const struct quo_rmw *rmw);
 
 /* rmw_notes.c. Each may answer. */
@@ -153,9 +155,9 @@ static inline bool quo_rmw_is_in_note_phase(const struct quo_rmw *rmw)
 
 void quo_rmw_recall_idempotency_notes(struct quo_rmw *rmw, uint64_t now_us,
                                       struct quo_effects *effects);
-/* Whether the event answers one of the questions that RECALL has asked. */
+/* Returns whether the event answers one of the questions that RECALL has asked. */
 bool quo_rmw_is_note_recall_reply(const struct quo_rmw *rmw, const struct quo_event *event);
-/* `count`: of entries, each of which is answered by itself. */
+/* Stores the notes of `count` entries, each of which gets its own reply. */
 void quo_rmw_store_idempotency_notes(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
                                      struct quo_effects *effects);
 void quo_rmw_on_note_reply(struct quo_rmw *rmw, const struct quo_event *event,
@@ -174,36 +176,37 @@ void quo_rmw_judge_acks(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects
 
 /* rmw_doubt.c */
 
-/* As if no ACC had left here at an earlier ballot. */
+/* Forgets the ACCs that this proposer sent under earlier ballots. */
 void quo_rmw_forget_earlier_accepts(struct quo_rmw *rmw);
-/* The ballot is given up: remembers whether an ACC of it may have been accepted, or yet be. */
+/* Remembers, for a ballot that is given up, whether a replica may have accepted its ACC, or may yet
+ * do so. */
 void quo_rmw_record_accept_in_doubt(struct quo_rmw *rmw);
-/* A reply to an ACC of an earlier ballot, or its loss. Returns false if it is none, with nothing
- * done. May answer. */
+/* Handles a reply to an ACC of an earlier ballot, or its loss. Returns false, and does nothing, if
+ * the event is neither. May answer. */
 bool quo_rmw_handle_late_reply(struct quo_rmw *rmw, const struct quo_event *event,
                                struct quo_effects *effects);
 /* The record found has a complete history, and the operation is not in it. If that record is
  * chosen, all later ones follow from it, and no earlier ACC of the operation can take effect any
  * more. */
 void quo_rmw_on_op_absent_from_history(struct quo_rmw *rmw);
-/* The record found does not tell what came of the ACCs that left. May answer. */
+/* Handles a record that does not show whether the earlier ACCs took effect. May answer. */
 void quo_rmw_on_outcome_unprovable(struct quo_rmw *rmw, struct quo_effects *effects);
 
 /* rmw_answer.c */
 
-/* Whether an ACC of this ballot may be, or may yet come, on some replica. */
+/* Returns whether some replica may have accepted an ACC of this ballot, or may yet do so. */
 bool quo_rmw_may_be_accepted(const struct quo_rmw *rmw);
-/* Whether it is too late to send anything; if so, it has answered. */
+/* Returns whether it is too late to send anything; if so, the operation has been answered. */
 bool quo_rmw_is_over(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
-/* The following answer. */
+/* Each of the following functions answers the operation. */
 void quo_rmw_time_out(struct quo_rmw *rmw, struct quo_effects *effects);
-/* The quorum of `tally` is out of reach. */
+/* Fails because the quorum of `tally` is out of reach. */
 void quo_rmw_fail(struct quo_rmw *rmw, const struct quo_tally *tally, struct quo_effects *effects);
 /* The operation is not for this ballot. */
 void quo_rmw_refuse(struct quo_rmw *rmw, enum quo_status why, struct quo_effects *effects);
-/* Whether the operation took effect cannot be told. */
+/* Answers that the operation may or may not have taken effect. */
 void quo_rmw_answer_unknown(struct quo_rmw *rmw, struct quo_effects *effects);
-/* The decision holds: the record that shows it is on a write quorum. */
+/* Answers with the decision, once the record that shows it is on a write quorum. */
 void quo_rmw_succeed(struct quo_rmw *rmw, struct quo_effects *effects);
 
 #endif

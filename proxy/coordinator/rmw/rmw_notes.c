@@ -1,3 +1,4 @@
+/* Has a proposer look for its operation's note, and store notes (api/protocol/ring.md). */
 #include "proxy/coordinator/rmw/rmw_internal.h"
 #include "quorate/note.h"
 

@@ -1,3 +1,4 @@
+/* Turns one line of a batch into the request that it stands for. */
 #include <stdlib.h>
 
 #include "proxy/change/counter.h"
@@ -9,7 +10,7 @@
 
 #define TARGET_ROOM 80u /* The bytes of a target and an order that no member brings. */
 
-/* What the body is made of. */
+/* This says what the body of an op's request is made of. */
 enum content { NOTHING, ID, CONDITION, BYTES, NUMBERS, ELEMENTS };
 
 struct op {
@@ -47,7 +48,7 @@ static const char *const places[] = {"op", "ns", "key", "key-base64"};
 
 _Static_assert(QUO_COUNT(headers) <= QUO_BATCH_HEADERS_MAX, "each header may be there");
 
-/* What is being made. */
+/* This is the state while one line is turned into a request. */
 struct maker {
     const struct op *op;
     const struct quo_batch_object *object;
@@ -84,7 +85,7 @@ static bool is_number_of(const struct quo_batch_member *member)
            (member->type == QUO_JSON_PART_TEXT && quo_counter_parse(member->value, &value));
 }
 
-/* What its place needs: numbers are numbers, and all but parameters of the query is text. */
+/* Refuses a member that this op does not take, or that has the wrong JSON type. */
 static bool check_member(const struct op *op, const struct quo_batch_member *member,
                          struct quo_problem *problem)
 {

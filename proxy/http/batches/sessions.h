@@ -8,7 +8,7 @@
 
 struct quo_batch_session;
 
-/* It is empty while `buckets` is NULL. */
+/* The table is empty while `buckets` is NULL. */
 struct quo_batch_sessions {
     uint64_t seed; /* It must be random, so that nobody can choose names that share a hash. */
     struct quo_batch_session **buckets;

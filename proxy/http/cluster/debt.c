@@ -1,3 +1,4 @@
+/* Decodes what the nodes still have to deliver, compare and collect, and writes it as JSON. */
 #include <inttypes.h>
 
 #include "proxy/http/cluster/cluster.h"

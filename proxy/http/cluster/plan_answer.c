@@ -1,3 +1,4 @@
+/* Writes the answers about plans: what one would do, and how far it has come. */
 #include <stdio.h>
 
 #include "api/map/zone_loss.h"
@@ -112,7 +113,7 @@ static const char *node_name(const struct quo_map *map, uint64_t replica)
     return node >= 0 ? map->nodes[node].name : "nobody";
 }
 
-/* Whether the plan waits for a node that cannot be reached. */
+/* Returns whether the plan waits for a node that cannot be reached. */
 static bool waits_for_silent_node(const struct quo_map *map, const struct quo_move_reports *reports,
                                   const struct quo_plan_silence *silences,
                                   const struct quo_move_wait *wait)

@@ -1,3 +1,4 @@
+/* Parses the body of a request for a plan, and encodes it as a name in a URL. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

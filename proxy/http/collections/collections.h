@@ -61,7 +61,8 @@ void quo_timeline_finish_page(struct quo_json_writer *w, struct quo_version seal
 /* Returns whether a page with the verdict FOUND differs from the one whose ETag the client sent. */
 bool quo_timeline_is_new_to_client(const struct quo_operation *operation,
                                    const struct quo_page_answer *page);
-/* The same for a set, or for one of its elements, as the operation's route says. */
+/* Returns whether a set, or the element that the operation's route names, differs from the one
+ * whose ETag the client sent. */
 bool quo_set_is_new_to_client(const struct quo_operation *operation,
                               const struct quo_set_list *list);
 

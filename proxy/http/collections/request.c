@@ -1,3 +1,4 @@
+/* Parses requests for timelines and sets. */
 #include "proxy/http/collections/collections.h"
 #include "proxy/http/common/read_json.h"
 #include "proxy/text/percent.h"

@@ -56,14 +56,15 @@ static inline bool quo_method_is_write(enum quo_method method)
            method == QUO_METHOD_POST;
 }
 
-/* Whether the request deletes a whole collection, a part of one, or the keys with a prefix. */
+/* Returns whether the request deletes a whole collection, a part of one, or the keys with a
+ * prefix. */
 static inline bool quo_route_is_bulk_delete(enum quo_route route, enum quo_method method)
 {
     return method == QUO_METHOD_DELETE && route != QUO_ROUTE_KEY && route != QUO_ROUTE_ENTRY &&
            route != QUO_ROUTE_SNAPSHOT && route != QUO_ROUTE_TOKEN;
 }
 
-/* Whether the request is a POST only because the names that it reads need a body. */
+/* Returns whether the request is a POST only because the names that it reads need a body. */
 static inline bool quo_route_reads_names(enum quo_route route)
 {
     return route == QUO_ROUTE_MERGED_PAGE || route == QUO_ROUTE_MANY_KEYS ||

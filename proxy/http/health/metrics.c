@@ -1,3 +1,4 @@
+/* Writes the proxy's metrics in Prometheus' format. */
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,3 +1,4 @@
+/* Writes the answer that says whether the proxy is ready, and why not. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Collects what each replica has of one key, and writes that as an answer. */
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -247,7 +247,8 @@ bool quo_many_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
                              (is_counter ? QUO_PARAMETER_BIT(NUMBERS) : QUO_PARAMETER_BIT(VALUES));
     struct quo_query_string query;
 
-    /* It is a POST only because the names need a body. Its receipt and problems are a read's. */
+    /* The request is a POST only because the names need a body. Its receipt and problems are a
+     * read's. */
     ret->method = QUO_METHOD_GET;
     return quo_request_find_namespace(ret, problem) &&
            quo_query_parse(ret->target.query, allowed, &query, problem) &&

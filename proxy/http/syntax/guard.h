@@ -45,7 +45,7 @@ const char *quo_flood_name(enum quo_flood flood);
 #define QUO_GUARD_BLOCK_FRAMES_MAX 32u   /* frames of one header block */
 /* Fields of one header block. Up to so many, a request with too many gets an answer. */
 #define QUO_GUARD_FIELDS_MAX (4u * QUO_HTTP_HEADER_COUNT_MAX)
-/* What the library keeps of a block, bytes: so many for each field, and two for each byte. */
+/* The library keeps this many bytes for each field of a block, and two for each of its bytes. */
 #define QUO_GUARD_FIELD_COST 128u
 #define QUO_GUARD_HEAD_SMALL (16u * 1024) /* so much of that is not counted */
 /* The rest, of all requests of one connection: enough if each has the most that is allowed. */
@@ -70,7 +70,7 @@ struct quo_guard {
     uint32_t block_bytes; /* of the header block under way */
     uint32_t block_frames;
     struct quo_hpack_count block;
-    /* Of the current frame's payload, if it belongs to a block. */
+    /* These describe the current frame's payload, if it belongs to a block. */
     bool in_block, is_padded;
     uint8_t priority; /* bytes before the fields that are still to come */
     uint8_t padding;  /* bytes after them */
@@ -119,7 +119,8 @@ void quo_guard_bodies(struct quo_guard *guard, uint64_t bytes);
 /* A request was answered before its body had come, which is dropped from now on and holds nothing.
  */
 void quo_guard_refused(struct quo_guard *guard, uint32_t stream);
-/* The client was told to stop sending it: what comes until it knows is no flood. */
+/* Notes that the client was told to stop sending this stream. Frames that come before it knows are
+ * no flood. */
 void quo_guard_stopped(struct quo_guard *guard, uint32_t stream);
 
 /* A request went away unanswered while the connection stands, whichever side reset its stream. */

@@ -54,20 +54,21 @@ size_t quo_request_join_header_values(const struct quo_http_request *request, co
  * request. The result is empty if the header is missing, repeated or invalid. */
 struct quo_slice quo_request_traceparent(const struct quo_http_request *request);
 
-/* Whether `text` is a token of 1 to `max` characters (RFC 9110 section 5.6.2). */
+/* Returns whether `text` is a token of 1 to `max` characters (RFC 9110 section 5.6.2). */
 bool quo_is_token(struct quo_slice text, size_t max);
 
-/* Whether `field` names the media type `type` (lower case), whatever its parameters. */
+/* Returns whether `field` names the media type `type` (lower case), whatever its parameters. */
 bool quo_is_media_type(struct quo_slice field, const char *type);
 
 /* The Prefer header (RFC 7240). Pure.
  */
 
-/* Whether the client prefers the value in the answer to a write: return=representation, and no
- * other `return` before it. What cannot be understood is ignored, as RFC 7240 has it. */
+/* Returns whether the client prefers the value in the answer to a write: return=representation, and
+ * no other `return` before it. What cannot be understood is ignored, as RFC 7240 has it. */
 bool quo_prefers_representation(const struct quo_http_request *request);
 
-/* Likewise for session=passive: a write should not wait for the sake of its session token. */
+/* Returns whether the client prefers session=passive, so that a write should not wait for the sake
+ * of its session token. */
 bool quo_prefers_passive_session(const struct quo_http_request *request);
 
 /* Whether a check of an atomic batch is that of a fencing token: check=fence. */
@@ -81,7 +82,8 @@ bool quo_prefers_fence_check(const struct quo_http_request *request);
  * value may be shown to anybody: it may be a token in the wrong place. */
 bool quo_parse_bearer_authorization(struct quo_slice value, struct quo_slice *ret);
 
-/* Likewise in "Basic", as the password of any user (RFC 7617). *ret borrows from `out`. */
+/* Parses a token that comes in "Basic", as the password of any user (RFC 7617). *ret borrows from
+ * `out`. */
 #define QUO_BASIC_MAX 513u /* bytes of user, colon and password */
 bool quo_parse_basic_auth_password(struct quo_slice value, uint8_t out[QUO_BASIC_MAX],
                                    struct quo_slice *ret);

@@ -1,3 +1,4 @@
+/* Encodes and decodes the writes that one proposer forwards to another. */
 #include "proxy/service/forward/forward.h"
 
 /* The moment at which a value ends travels in a field that the write does not use: `value` for an

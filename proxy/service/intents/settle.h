@@ -37,8 +37,8 @@ void quo_settle_on_intent_found(struct quo_service *service, struct quo_op *op,
  * if the record has no intent, or if a limit is reached. */
 void quo_settle_schedule_intent(struct quo_service *service, const struct quo_namespace *ns,
                                 struct quo_slice key, const struct quo_record *record);
-/* The same after a random pause. The key's replicas all ask at once, perhaps through different
- * proxies, which would otherwise preempt each other. */
+/* Works like quo_settle_schedule_intent, after a random pause. The key's replicas all ask at once,
+ * perhaps through different proxies, which would otherwise preempt each other. */
 void quo_settle_schedule_intent_later(struct quo_service *service, const struct quo_namespace *ns,
                                       struct quo_slice key, const struct quo_record *record);
 void quo_settle_start_scheduled(struct quo_service *service);

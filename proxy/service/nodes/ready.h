@@ -1,4 +1,4 @@
-/* Whether strong operations could succeed now, partition by partition. */
+/* Tells whether strong operations could succeed now, partition by partition. */
 #ifndef QUORATE_SERVICE_READY_H
 #define QUORATE_SERVICE_READY_H
 

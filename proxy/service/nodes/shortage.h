@@ -12,7 +12,7 @@ struct quo_shortage {
     uint32_t below[QUO_REPLICAS_MAX + 1][QUO_REPLICAS_MAX + 1];
 };
 
-/* How many partitions lack a quorum of this namespace. */
+/* Returns how many partitions lack a quorum of this namespace. */
 static inline uint32_t quo_shortage_partitions_without_quorum(const struct quo_shortage *shortage,
                                                               const struct quo_namespace *ns)
 {

@@ -27,7 +27,7 @@ struct quo_mends {
     } recent[QUO_MEND_SLOTS];
 };
 
-/* A MEND frame came from this node; its body is borrowed until the return. What is malformed is
+/* Handles a MEND frame from this node, whose body is borrowed until the return. A malformed one is
  * ignored. */
 void quo_mend_on_request(struct quo_service *service, uint64_t peer, const struct quo_frame *frame);
 void quo_mends_free(struct quo_mends *mends);

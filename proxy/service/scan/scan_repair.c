@@ -1,3 +1,4 @@
+/* Repairs the keys in which a scan has found the replicas to differ. */
 #include "proxy/service/drive.h"
 
 static void on_repair_read_done(void *context, const struct quo_response *response)
@@ -8,7 +9,7 @@ static void on_repair_read_done(void *context, const struct quo_response *respon
     service->scans.repairs--;
 }
 
-/* Those who wait for an answer come first. */
+/* Repairs run only while the loop has room, because clients that wait for an answer come first. */
 bool quo_scan_may_repair(const struct quo_service *service)
 {
     return service->ops.in_use <= service->ops.max / 4 && service->scans.repairs < QUO_REPAIRS_MAX;
@@ -19,7 +20,7 @@ void quo_scan_adjust_running_repairs(struct quo_service *service, bool begins)
     service->scans.repairs = begins ? service->scans.repairs + 1 : service->scans.repairs - 1;
 }
 
-/* Replies of everybody who can be reached, or as many as may be asked for. */
+/* Returns how many replicas can be reached, but no more than a read may ask for. */
 static uint8_t count_reachable_replicas(const struct quo_plan *plan)
 {
     uint8_t replies = plan->n;
@@ -29,8 +30,8 @@ static uint8_t count_reachable_replicas(const struct quo_plan *plan)
     return replies;
 }
 
-/* A read of the key by itself passes on what it finds, by whatever rule the record needs, and keeps
- * in mind that it did. */
+/* Repairs a key by reading it. That read passes on the record that it finds, by the rule for its
+ * kind, and remembers the repair. */
 void quo_scan_repair_key(struct quo_service *service, const struct quo_namespace *ns,
                          enum quo_collection collection, uint16_t partition, struct quo_slice key)
 {

@@ -2,7 +2,7 @@
 
 #include "quorate/testpoints.h"
 
-/* So many reads begin before the first result has shown their size. Each result allows only a few
+/* This many reads begin before the first result has shown their size. Each result allows only a few
  * more, since it may not be one of the crowd's. */
 #define FIRST_READS 32u
 #define READS_PER_RESULT UINT64_C(4)

@@ -21,7 +21,7 @@ struct quo_json_fault {
  * 8259 section 8.1). */
 struct quo_slice quo_json_strip_bom(struct quo_slice bytes);
 
-/* Whether a text is UTF-16 (or UTF-32), as some programs of Windows write it. */
+/* Returns whether a text is UTF-16 (or UTF-32), as some programs of Windows write it. */
 bool quo_json_is_utf16(struct quo_slice text);
 
 /* Returns whether all strings in the text can be decoded without loss; if not, sets *ret. The

@@ -1,5 +1,4 @@
-/* Which partition is compared with which peer when, and the course of one exchange up to the keys.
- */
+/* Decides when each partition is compared with each peer, and runs an exchange up to its keys. */
 #include "storage-node/background/antientropy/exchanges.h"
 
 #include <stdlib.h>
@@ -8,7 +7,8 @@
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
-/* Between looks for something to compare when there was nothing: at most, and of a round. */
+/* While there is nothing to compare, the node looks again after this time, or after this part of a
+ * round if that is shorter. */
 #define IDLE_US (1000u * MS)
 #define IDLE_PART 16u
 #define ANSWER_US (QUO_EXCHANGE_TIMEOUT_MS * MS)
@@ -143,8 +143,9 @@ static int peer_of(const struct quo_exchanges *x, uint64_t replica)
     return -1;
 }
 
-/* The other one asks, if it knows that it holds the partition: who has not heard of the epoch that
- * made it a replica asks nobody. It hears of it from the question itself. */
+/* The peer with the smaller id starts the exchanges, but only if it knows that it holds the
+ * partition. It may not have heard of the epoch that made it a replica, so this node sends it a
+ * question, which carries the entry. */
 static bool may_tell(const struct quo_server *server, uint32_t partition, uint32_t peer)
 {
     const struct quo_exchange_peer *to = &server->background->exchanges->peers[peer];
@@ -153,8 +154,8 @@ static bool may_tell(const struct quo_server *server, uint32_t partition, uint32
            server->partitions[partition].adopting == NULL && !QUO_MUTANT(EPOCH_NOT_TOLD);
 }
 
-/* Whether we compare ourselves with it. Who does not vote has to know, as has who comes, and asks
- * everybody. */
+/* Returns whether this node starts the comparisons with that replica. A node that has no vote, or
+ * is a new replica, has to know the result, and so starts them with all others. */
 static bool is_ours(const struct quo_server *server, uint32_t partition, uint64_t replica)
 {
     return quo_pairs_is(server, partition, replica) ||
@@ -163,7 +164,8 @@ static bool is_ours(const struct quo_server *server, uint32_t partition, uint64_
             quo_pairs_share(server, partition, replica));
 }
 
-/* Whether they can be compared now: by whose task it is, or by who hurries. */
+/* Returns whether this node can start a comparison with the peer now. Unless it `hurries`, it
+ * starts only those that are its own task. */
 static bool is_possible(const struct quo_server *server, uint32_t partition, uint32_t peer,
                         bool hurries)
 {
@@ -240,7 +242,7 @@ static uint32_t count_pairs(const struct quo_server *server)
     return count;
 }
 
-/* So that a round takes as long as it should, with jitter. */
+/* Spaces the comparisons, with jitter, so that a round of all pairs takes as long as it should. */
 static void wait_turn(struct quo_server *server, uint64_t now_us)
 {
     struct quo_exchanges *x = server->background->exchanges;
@@ -343,7 +345,8 @@ static void ask_hashes(struct quo_server *server, struct quo_comparison *c,
         quo_exchanges_give_up(server, c);
 }
 
-/* The peer has no other way to know. If the frame is lost, it hears of the next time. */
+/* Tells the peer that both were equal, which it has no other way to know. If the frame is lost, it
+ * hears of the next comparison. */
 static void tell_equal(struct quo_server *server, const struct quo_comparison *c)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
@@ -368,8 +371,8 @@ static void finish(struct quo_server *server, struct quo_comparison *c)
     quo_ask_end_question(server, &c->question);
 }
 
-/* What was mended, by us or meanwhile by others, is looked at again soon, unless some of it has to
- * wait. While proxies settle some keys, the others are worth another try too. */
+/* A partition that this node or others have mended is soon compared again, unless some of its keys
+ * have to wait. While proxies settle some keys, the others are worth another try too. */
 static void finish_mended(struct quo_server *server, struct quo_comparison *c)
 {
     struct quo_exchanges *x = server->background->exchanges;

@@ -36,7 +36,7 @@ static bool holds_namespace(const struct quo_copy *copy, uint64_t replica,
     return place >= 0 && place < quo_entry_count_holders(&copy->entry, ns);
 }
 
-/* Whether enough others have told which keys of the namespace they hold. */
+/* Returns whether enough others have told which keys of the namespace they hold. */
 static bool have_enough_peers_listed_keys(const struct quo_copy *copy,
                                           const struct quo_namespace *ns)
 {

@@ -32,11 +32,11 @@ struct quo_healing {
 
 /* damage.c */
 
-/* Whether the range [lo, hi) can contain a key of this namespace and partition. */
+/* Returns whether the range [lo, hi) can contain a key of this namespace and partition. */
 bool quo_holes_overlaps_namespace(uint32_t partition, struct quo_slice lo, struct quo_slice hi,
                                   const struct quo_namespace *ns);
-/* Whether this node has a hole that can be healed. Healing requires that the partition does not
- * move. */
+/* Returns whether this node has a hole that can be healed. Healing requires that the partition does
+ * not move. */
 bool quo_holes_has_healable(const struct quo_server *server);
 /* Removes an emptied partition from all holes, because its lost keys no longer matter. */
 void quo_holes_forget_partition(struct quo_server *server, uint32_t partition);

@@ -94,8 +94,8 @@ void quo_missed_try_start_filling(struct quo_server *server, uint32_t partition)
 /* Called when a replica has come up or hash trees are ready, which partitions may have waited
  * for. */
 void quo_missed_recheck_partitions(struct quo_server *server);
-/* Whether the partition is being fetched, or soon will be. It is not compared meanwhile: each other
- * replica would send all that is missing, key by key. */
+/* Returns whether the partition is being fetched, or soon will be. It is not compared meanwhile:
+ * each other replica would send all that is missing, key by key. */
 bool quo_missed_is_fetch_pending(const struct quo_server *server, uint32_t partition);
 
 /* missed_answers.c */

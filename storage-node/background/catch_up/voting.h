@@ -112,13 +112,14 @@ uint64_t quo_boots_deadline(const struct quo_server *server);
 
 /* returning.c */
 
-/* Whether a partition has caught up, and would vote if it were not moving. */
+/* Returns whether a partition has caught up, and would vote if it were not moving. */
 bool quo_returning_is_ready_to_vote(const struct quo_server *server, uint32_t partition);
 /* Notes that a comparison has fetched everything that the replica had at `began_us`. */
 void quo_returning_on_caught_up_with(struct quo_server *server, uint32_t partition,
                                      const struct quo_entry *entry, uint64_t replica,
                                      uint64_t began_us);
-/* Whether the replica lacks a record of this version because it has collected the key's delete. */
+/* Returns whether the replica lacks a record of this version because it has collected the key's
+ * delete. */
 bool quo_returning_is_covered_by_peer_gc_seal(struct quo_server *server,
                                               struct quo_slice storage_key, uint64_t replica,
                                               struct quo_version version);
@@ -136,7 +137,7 @@ struct quo_told_floors quo_peer_gc_floors_get(const struct quo_server *server, u
 /* Asks the replica for its gate, or for what it has sealed, unless it is being asked. */
 void quo_peer_gc_floors_ask(struct quo_server *server, uint32_t partition, uint64_t replica,
                             bool is_of_gate);
-/* Whether one more question can be asked now. */
+/* Returns whether one more question can be asked now. */
 bool quo_peer_gc_floors_may_ask(const struct quo_server *server);
 /* Discards all reported floors, so that they are requested again. */
 void quo_peer_gc_floors_forget_all(struct quo_server *server);

@@ -1,4 +1,4 @@
-/* Which partition is collected when, and the course of its collection. */
+/* Decides when each partition's deletes are collected, and runs the collection. */
 #include <stdlib.h>
 
 #include "storage-node/background/internal.h"
@@ -70,7 +70,7 @@ static void follow_map(struct quo_server *server, const struct quo_map_change *c
 static void step(struct quo_server *server, struct quo_collecting *c,
                  const struct quo_collect_event *event);
 
-/* Partitions do not come in step, and what failed does not wait so long. */
+/* The pause varies, so that partitions are not due together, and is shorter after a failure. */
 static uint64_t pause_of(struct quo_server *server, bool done)
 {
     uint64_t every_us = server->background->collector->every_us;
@@ -144,7 +144,7 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
     step(server, asked->of, &event);
 }
 
-/* What cannot be sent has expired already. */
+/* A question that cannot be sent counts as one that has expired. */
 static void send(struct quo_server *server, struct quo_collecting *c, uint8_t member,
                  const struct quo_msg_floor_by_kind *message)
 {
@@ -164,7 +164,7 @@ static void send(struct quo_server *server, struct quo_collecting *c, uint8_t me
         question->expires_us = 0;
 }
 
-/* The answer to what we ask ourselves may come before the return, and end it all. */
+/* This node's answer to its own question may come before the return, and end the collection. */
 static void ask(struct quo_server *server, struct quo_collecting *c)
 {
     uint8_t bytes[QUO_ENTRY_SIZE_MAX];
@@ -322,7 +322,8 @@ static void start_collection_if_due(struct quo_server *server, struct quo_collec
         return;
     const struct quo_collect_reach cas = reach_of_cas(server);
     const bool may_differ = may_floors_differ(server, &server->partitions[partition].entry);
-    /* Their answers are worth a moment's wait, or kind cas would miss this collection. */
+    /* The nodes' reports of their oldest intents are worth a moment's wait, or kind cas would miss
+     * this collection. */
     if (is_due(server, partition, cas) || (may_differ && !quo_settled_is_expected(server)))
         start_collection(server, slot, partition, may_differ ? reach_of_grace(server) : cas, cas);
 }
@@ -342,8 +343,8 @@ static void start_next_collections(struct quo_server *server, uint64_t now_us)
     }
 }
 
-/* What is found later than it could be is found with the next look. Nobody looks while there is no
- * peer and nothing to sweep. */
+/* Starts the sweeps and collections that are due. Later ones are found by the next look, and there
+ * is none while the node has no peer and nothing to sweep. */
 static void look(struct quo_server *server, uint64_t now_us)
 {
     struct quo_collector *collector = server->background->collector;

@@ -65,7 +65,7 @@ void quo_floors_follow_namespaces(struct quo_server *server)
     const uint64_t digest = digest_of_namespaces(server);
     if (digest == server->background->namespaces_digest)
         return;
-    /* On disk they stand beside the old digest, and count for nothing there either. */
+    /* The seals on disk are stored with the old digest, so they no longer count there either. */
     server->background->namespaces_digest = digest;
     for (uint32_t i = 0; i < server->partition_count; i++)
         quo_floors_unseal(server->partitions[i].floors);
@@ -172,8 +172,8 @@ uint64_t quo_floors_take_gate(struct quo_server *server, uint32_t partition,
 
 /* FLOOR */
 
-/* As for trees: only among those who agree on who holds the partition, and what of it, and never
- * during a move. */
+/* As with hash trees, a node takes a step only if it agrees with the controller on the partition's
+ * replicas and namespaces, and never during a move. */
 static enum quo_status admit(struct quo_server *server, const struct quo_data_request *request,
                              const struct quo_msg_floor_by_kind *asked)
 {
@@ -190,8 +190,8 @@ static enum quo_status admit(struct quo_server *server, const struct quo_data_re
     return settled ? QUO_OK : QUO_BUSY;
 }
 
-/* Whether the replica was found equal by a comparison that began at this moment or later. If not,
- * there will be one soon. */
+/* Returns whether the replica was found equal by a comparison that began at this moment or later.
+ * If not, there will be one soon. */
 static bool is_equal(struct quo_server *server, uint32_t partition, uint64_t replica,
                      uint64_t from_us)
 {
@@ -209,9 +209,8 @@ static uint64_t unheld_us(const struct quo_server *server, uint32_t partition)
                                              : quo_deferred_add_all_done_at_us(server, partition);
 }
 
-/* What a replica missed while it was away can only be brought to it in full while there is no gate
- * above it: what a read-modify-write made does not pass one. So no collection begins before that
- * has been looked after. */
+/* No collection begins until a replica that was away has caught up. A higher gate would keep out
+ * the records of consensus that it has missed. */
 static enum quo_status ready(struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
@@ -297,7 +296,7 @@ void quo_floors_ask(struct quo_server *server, struct quo_data_request *request,
     if (status == QUO_OK && (stage == QUO_FLOOR_READY || stage == QUO_FLOOR_CONFIRM) &&
         unheld_us(server, request->partition) > quo_mono_us(server->env))
         status = QUO_BUSY;
-    /* [S12] Such a write could be adopted after a later delete has been dropped. */
+    /* [S12] A displaced write below the floor could be adopted after a later delete was dropped. */
     if (status == QUO_OK && (stage == QUO_FLOOR_CONFIRM || stage == QUO_FLOOR_SEAL) &&
         quo_version_compare(quo_displaced_oldest(server, request->partition), asked->floor) <= 0 &&
         !QUO_MUTANT(SEALED_BESIDE_DISPLACED))

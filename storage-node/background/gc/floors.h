@@ -1,7 +1,6 @@
-/* What a server does about its floors: it keeps them and does what FLOOR asks for (floors.c), runs
- * the collections of partitions that it is the first replica of (collector.c), and drops what is
- * cleared (sweep.c). api/protocol/deletes.md, says why that is safe.
- */
+/* Declares what a server does about its floors: it keeps them and does what FLOOR asks for
+ * (floors.c), runs the collections of partitions that it is the first replica of (collector.c), and
+ * drops what is cleared (sweep.c). api/protocol/deletes.md says why that is safe. */
 #ifndef QUORATE_NODE_BACKGROUND_FLOORS_H
 #define QUORATE_NODE_BACKGROUND_FLOORS_H
 
@@ -110,15 +109,15 @@ void quo_floors_start(struct quo_group *group, uint32_t partition);
 /* The partition's entry changes in this group. */
 void quo_floors_follow(struct quo_group *group, uint32_t partition,
                        const struct quo_entry *previous, const struct quo_entry *next);
-/* Nothing is missing here any more that the other replicas have: raises our floors to theirs.
- * Returns false if that cannot be written now. */
+/* Raises this replica's floors to those of the others. Requires that it lacks nothing that they
+ * have. Returns false if that cannot be written now. */
 bool quo_floors_catch_up(struct quo_server *server, uint32_t partition, enum quo_floor_set set,
                          const struct quo_floors *theirs);
-/* Raises the gates of one that has come. Returns the sequence of the group that brings them to
+/* Raises the gates of a new replica. Returns the sequence of the group that brings them to
  * disk; 0: it cannot be written now. */
 uint64_t quo_floors_take_gate(struct quo_server *server, uint32_t partition,
                               struct quo_version plain, struct quo_version cas);
-/* Nothing is held of the partition any more: deletes them with the group. */
+/* Deletes the floors, with this group, of a partition that the node no longer holds. */
 void quo_floors_forget(struct quo_group *group, uint32_t partition);
 quo_message_fn quo_handle_floor, quo_handle_floor_by_kind;
 /* A FLOOR of our own or of another node's, decoded. Answered by a reply. */
@@ -135,7 +134,7 @@ void quo_collector_stop(struct quo_server *server);
 
 /* sweep.c */
 
-/* Whether the partition has something that can be dropped. */
+/* Returns whether the partition has something that can be dropped. */
 bool quo_sweep_wanted(const struct quo_server *server, uint32_t partition);
 /* None of the partition's records is gone before, whether it is being swept or not. Requires its
  * trees. */

@@ -40,7 +40,7 @@ bool quo_sweep_wanted(const struct quo_server *server, uint32_t partition)
              server->background->trees->partitions[partition].gone_ms != UINT64_MAX));
 }
 
-/* Of a namespace that is unknown here nothing was compared. */
+/* Records of a namespace that this node does not know were never compared, so they stay. */
 static bool may_drop(const struct quo_server *server, const struct quo_range_entry *entry)
 {
     uint32_t partition = server->background->collector->sweep.partition;

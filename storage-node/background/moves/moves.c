@@ -144,7 +144,8 @@ static void revert_failed_commit(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     quo_emptying_on_commit_failed(server);
-    /* The group that was to store a gate may be among the lost ones. */
+    /* A new replica is not ready until it has stored the old replicas' gate. That write may have
+     * been in the failed commit, so it is made again. */
     for (uint32_t i = 0; server->background->moves.arrivals != NULL && i < server->partition_count;
          i++)
         if (!server->background->moves.arrivals[i].ready)

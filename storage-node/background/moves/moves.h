@@ -148,7 +148,7 @@ void quo_keyed_save_former_replicas(struct quo_group *group, uint32_t partition)
  * before answering. Returns whether it took the request. */
 bool quo_keyed_search_counter_slots_if_moved(struct quo_server *server,
                                              struct quo_data_request *request);
-/* Whether the key is that of a slot whose replica has left. */
+/* Returns whether the key is that of a slot whose replica has left. */
 bool quo_keyed_has_counter_slot_owner_left(const struct quo_entry *entry, struct quo_slice key);
 
 #endif

@@ -79,7 +79,7 @@ void quo_damage_forget_healed_hole(struct quo_damage *damage, uint64_t id);
 bool quo_damage_is_unrepairable(struct quo_damage *damage);
 /* Writes the advice for the operator about such a table, or "" if there is none. */
 void quo_damage_get_advice(struct quo_damage *damage, char *out, size_t size);
-/* How many holes there are. */
+/* Returns how many holes there are. */
 uint32_t quo_damage_count_holes(struct quo_damage *damage);
 
 /* Returns the id of a hole among the keys of derived_keys.h whose block has been removed, or has

@@ -9,7 +9,7 @@
 
 #define QUO_NO_SPACE "No space left on device"
 
-/* How one attempt to write ended. */
+/* This says how one attempt to write ended. */
 enum quo_attempt {
     QUO_ATTEMPT_OK,
     QUO_ATTEMPT_NO_ROOM,    /* nothing was applied */

@@ -33,7 +33,7 @@ void quo_promise_filter_add(struct quo_promise_filter *promised, struct quo_slic
 void quo_promise_filter_load(struct quo_promise_filter *promised, rocksdb_t *db,
                              rocksdb_column_family_handle_t *promises);
 
-/* Whether there is certainly no promise of this key. */
+/* Returns whether there is certainly no promise of this key. */
 bool quo_promise_filter_lacks_key(const struct quo_promise_filter *promised, struct quo_slice key);
 
 /* Returns whether there may be promises in [lo, hi). Calls quo_promise_filter_load if that has not

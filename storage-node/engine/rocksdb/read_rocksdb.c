@@ -14,7 +14,7 @@
 #define HIT_WEIGHT 3u
 #define TRY_EVERY 8u
 
-/* Whether RocksDB's message is of this class ("Corruption: ..."). */
+/* Returns whether RocksDB's message is of this class ("Corruption: ..."). */
 static bool has_error_class(const char *message, const char *class)
 {
     return strncmp(message, class, strlen(class)) == 0;

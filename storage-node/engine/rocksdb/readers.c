@@ -36,7 +36,7 @@ static uint32_t count_next_group(const struct quo_readers *readers)
     return QUO_MAX(count, 1u);
 }
 
-/* How much this thread has read from devices, as opposed to the kernel's cache. */
+/* Returns how much this thread has read from devices, as opposed to the kernel's cache. */
 static long count_device_reads(void)
 {
     struct rusage usage;

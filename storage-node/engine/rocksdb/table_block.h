@@ -37,7 +37,8 @@ struct quo_table_facts {
 /* Returns false if they cannot be read. The store may have the file open. */
 bool quo_table_read_metadata(int directory, const char *file, struct quo_table_facts *ret);
 
-/* Whether the block is one of a table's data, and not of its index, filter or properties. */
+/* Returns whether the block is one of a table's data, and not of its index, filter or
+ * properties. */
 bool quo_table_block_is_data(int directory, const struct quo_table_block *block);
 
 /* Corrects a single flipped bit, found by the checksum, in any kind of block up to 64 KiB. Other

@@ -174,7 +174,8 @@ static void request_damage_search(struct rocks_store *s, const char message[MESS
     (void)eventfd_write(s->keeper_bell, 1);
 }
 
-/* It is synced because a start accepts only one torn batch at the end of the log (wal_check.h). */
+/* The batch is synced because a start accepts only one torn batch at the end of the log
+ * (wal_check.h). */
 bool quo_rocks_write_own_batch(struct rocks_store *s, rocksdb_writebatch_t *batch)
 {
     size_t bytes;

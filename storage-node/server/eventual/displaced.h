@@ -22,7 +22,7 @@ struct quo_displaced {
     struct quo_version version;
     /* The write also stands for those that were displaced before it, down to this version. */
     struct quo_version from;
-    /* It is no longer hidden once a record of at least this version is on disk. */
+    /* The write is no longer hidden once a record of at least this version is on disk. */
     struct quo_version hidden_until;
     bool is_hidden;       /* The key's record here may have an older value. */
     uint64_t ask_us;      /* At this time a proxy is asked to settle the key. */

@@ -15,8 +15,8 @@ struct mark {
 struct quo_hidden_keys {
     struct quo_hidden_keys *next;
     struct quo_page_bounds bounds;
-    /* They are sorted, the highest key first. One more than the page can take is kept, which shows
-     * that more follows. */
+    /* The marks are sorted, the highest key first. One more than the page can take is kept, which
+     * shows that more follows. */
     struct mark *marks;
     uint32_t count;
     bool is_out_of_memory;

@@ -12,7 +12,7 @@
 
 struct quo_server;
 
-/* It starts zeroed. */
+/* A filter starts zeroed. */
 struct quo_note_filter {
     uint64_t *words; /* This is NULL if there is no filter, and then notes are only counted. */
     uint32_t word_count;

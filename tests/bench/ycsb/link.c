@@ -1,3 +1,4 @@
+/* Keeps the load generator's connections, sends their requests and reads the answers. */
 #include <arpa/inet.h>
 #include <err.h>
 #include <errno.h>

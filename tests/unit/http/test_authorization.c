@@ -1,3 +1,4 @@
+/* Checks how tokens are taken from the Authorization header. */
 #include "proxy/http/syntax/headers.h"
 #include "quorate/limits.h"
 #include "tests/support/test.h"

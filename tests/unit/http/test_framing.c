@@ -1,3 +1,4 @@
+/* Checks how the heads and chunked bodies of HTTP/1 requests are parsed. */
 #include "proxy/http/syntax/framing.h"
 #include "tests/support/test.h"
 

@@ -1,3 +1,4 @@
+/* Checks how moments are parsed and written. */
 #include "proxy/text/moment.h"
 #include "tests/support/test.h"
 

@@ -1,3 +1,4 @@
+/* Checks when a proxy says that it is ready, and which reasons it gives if not. */
 #include "proxy/http/health/health.h"
 #include "tests/support/test.h"
 

@@ -1,3 +1,4 @@
+/* Checks which newer maps a running process takes, and which it refuses. */
 #include "quorate/cluster.h"
 #include "quorate/own_namespace.h"
 #include "tests/support/small_map.h"

@@ -1,3 +1,4 @@
+/* Checks how a proxy divides its file descriptors among connections. */
 #include "proxy/program/ports.h"
 #include "quorate/limits.h"
 #include "tests/support/test.h"

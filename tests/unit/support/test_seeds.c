@@ -1,3 +1,4 @@
+/* Checks that tests play their kept seeds first, and report a seed that fails. */
 #include "tests/support/test.h"
 
 #define SEEDS_KEPT QUO_BINARY_DIR "/kept_seeds_of_a_test.txt"

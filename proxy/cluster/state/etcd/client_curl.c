@@ -1,3 +1,4 @@
+/* Sends requests to etcd's endpoints with libcurl. */
 #include <curl/curl.h>
 #include <dlfcn.h>
 #include <pthread.h>
