@@ -78,10 +78,12 @@ void quo_scan_note_left_out(struct quo_scanning *scanning, uint8_t member)
     quo_receipt_join_seen(&scanning->receipt, &one);
 }
 
-/* The job only holds the scan's room in the window. The scan itself notes what is firm. */
+/* The job only holds the scan's room in the background's share. The scan itself notes what is firm.
+ */
 struct confirming_scan {
     struct quo_job job;
-    struct quo_fair_item room;
+    uint32_t cost;
+    uint16_t flow;
 };
 
 static void on_range_scanned(void *context, const struct quo_scan_answer *answer)
@@ -90,12 +92,11 @@ static void on_range_scanned(void *context, const struct quo_scan_answer *answer
 
     quo_count(&scan->job.stats->confirm_scans, 1);
     quo_count(&scan->job.stats->confirm_failures, answer->verdict != QUO_VERDICT_FOUND);
-    quo_windows_release_room(&scan->job.service->windows, &scan->room);
+    quo_windows_count_background(&scan->job.service->windows, scan->flow, scan->cost, -1);
     quo_job_end(&scan->job);
 }
 
-/* The scan takes its room without waiting, like the rest of a write that has been answered [B5]. So
- * it holds back the namespace's next pages. */
+/* [B20] A scan that finds no room is left out, and single reads confirm its records later. */
 void quo_scan_confirm_range(const struct quo_scanning *scanning, struct quo_slice from,
                             uint32_t count)
 {
@@ -114,16 +115,20 @@ void quo_scan_confirm_range(const struct quo_scanning *scanning, struct quo_slic
                         .timeout_ms = QUO_MAX(ns->timeout_ms, QUO_TIMEOUT_DEFAULT_MS),
                         .session.is_confirming = true},
     };
+    const uint16_t flow = (uint16_t)(ns - service->map->namespaces);
+    const uint32_t cost = QUO_COST_REQUEST + request.limit * QUO_COST_SCANNED_KEY;
     struct quo_job *job;
 
     if (service->scans.count >= QUO_SCANS_MAX / 4 ||
+        !quo_windows_have_background_room(&service->windows, flow, cost,
+                                          quo_mono_us(service->env)) ||
         quo_job_new(service, sizeof(struct confirming_scan), 0, 0, &job) != QUO_OK)
         return;
     struct confirming_scan *scan = QUO_CONTAINER_OF(job, struct confirming_scan, job);
-    scan->room.flow = (uint16_t)(ns - service->map->namespaces);
-    scan->room.cost = QUO_COST_REQUEST + request.limit * QUO_COST_SCANNED_KEY;
+    scan->flow = flow;
+    scan->cost = cost;
     if (quo_service_scan(service, &request, on_range_scanned, scan) == QUO_OK)
-        quo_windows_reserve_room(&service->windows, &scan->room);
+        quo_windows_count_background(&service->windows, flow, cost, 1);
     else
         quo_job_end(job);
 }

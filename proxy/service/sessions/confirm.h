@@ -14,8 +14,7 @@ struct quo_confirms {
     size_t memory;                  /* They take so many bytes. */
     struct quo_shown_key *keys;     /* This cache is allocated with the first weak version. */
     struct quo_confirm_lane {
-        struct quo_shown *due, **end; /* These wait for room in the namespace's window. */
-        uint32_t reads;               /* So many are being read. */
+        struct quo_shown *due, **end; /* These wait for room in the namespace's share. */
     } lanes[QUO_NAMESPACES_MAX];
     uint64_t turn_us; /* The list is gone through again at this time. */
     uint64_t stop_us; /* Unless it is 0, the proxy is stopping, and gives up at this time. */

@@ -116,7 +116,8 @@ TEST(one_scan_confirms_a_local_page_for_all_who_read_it)
     read_local_page();
     assert_int_equal(page.receipt.replies, 1);
     assert_false(is_firm_after(0));
-    assert_int_not_equal(service->windows.used, 0);
+    assert_int_not_equal(service->windows.of[0].background, 0);
+    assert_int_equal(service->windows.used, 0);
     assert_true(is_firm_after(50));
     token = (struct quo_token){0};
     read_local_page();
@@ -124,7 +125,7 @@ TEST(one_scan_confirms_a_local_page_for_all_who_read_it)
     assert_int_equal(WORLD_COUNTED(&w, 0, confirm_scans), 1);
     assert_int_equal(WORLD_COUNTED(&w, 0, confirm_reads), 0);
     assert_int_equal(WORLD_COUNTED(&w, 0, scan_verdicts[QUO_VERDICT_FOUND]), 2);
-    assert_int_equal(service->windows.used, 0);
+    assert_int_equal(service->windows.of[0].background, 0);
 }
 
 TEST(with_a_near_quorum_a_page_is_firm_when_it_is_answered)
@@ -188,18 +189,43 @@ TEST(a_page_does_not_need_the_second_reply_of_its_home)
     assert_int_equal(page.receipt.placement, 0);
 }
 
-TEST(in_a_full_window_only_a_few_reads_run_but_all_get_their_turn)
+/* Returns the cost of the reads that begin at once for a page which no scan can confirm. */
+static uint64_t confirm_long_page(void)
 {
-    const struct quo_fair_item flood = {.cost = 16u << 20};
-
     append_posts(200, true);
-    quo_windows_reserve_room(&service->windows, &flood);
     read_local_page();
     world_wait(&w, 100);
-    assert_int_equal(service->confirms.lanes[0].reads, 32);
+    const uint64_t cost = service->windows.of[0].background;
+    assert_int_equal(service->windows.of[0].requests, 0);
     assert_true(is_firm_after(100));
-    assert_int_equal(service->windows.used, flood.cost);
+    assert_int_equal(service->windows.of[0].background, 0);
     assert_int_equal(WORLD_COUNTED(&w, 0, verdicts[0][QUO_LEVEL_STRONG][QUO_VERDICT_FOUND]), 0);
+    return cost;
+}
+
+TEST(a_full_window_holds_no_confirming_read_back)
+{
+    quo_windows_reserve_room(&service->windows,
+                             &(struct quo_fair_item){.flow = 1, .cost = 1u << 24});
+    assert_true(confirm_long_page() >= 200 * QUO_COST_REQUEST);
+}
+
+TEST(beside_another_namespace_only_a_few_reads_run_but_all_get_their_turn)
+{
+    service->windows.shared_until_us = UINT64_MAX;
+    assert_in_range(confirm_long_page(), 1, 32 * QUO_COST_REQUEST);
+}
+
+TEST(congested_nodes_get_only_a_few_reads_and_no_second_scan)
+{
+    service->windows.of[0].shrunk_us = quo_mono_us(service->env);
+    append_posts(300, true);
+    quo_windows_count_background(&service->windows, 0, 1, 1);
+    read_local_page();
+    world_wait(&w, 100);
+    assert_in_range(service->windows.of[0].background, 2, 32 * QUO_COST_REQUEST);
+    assert_true(is_firm_after(200));
+    assert_int_equal(WORLD_COUNTED(&w, 0, confirm_scans), 0);
 }
 
 static void acknowledge_reports(uint64_t node)
