@@ -35,4 +35,8 @@ uint64_t quo_drive_fresh_node(struct quo_service *service);
 /* Sets `early` and `far_us` of a plan by what has been measured so far. */
 void quo_drive_judge_distance(struct quo_service *service, struct quo_plan *plan);
 
+/* Puts a home that was slow or late first again, unless it is stalled now or a quorum is near. What
+ * a session reads elsewhere keeps it away from home for minutes. Requires `far_us`. */
+void quo_drive_favour_home(const struct quo_service *service, struct quo_plan *plan);
+
 #endif

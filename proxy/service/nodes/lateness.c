@@ -40,10 +40,15 @@ static uint64_t allowed_wait_us(const struct quo_lateness *member)
     return QUO_LATE_MARGIN_US + 2 * (member->least_us != 0 ? member->least_us : DISTANCE_MAX_US);
 }
 
+static bool is_timed_request_slow(const struct quo_lateness *member, uint64_t now_us)
+{
+    return member->asked_us != 0 && now_us - member->asked_us > allowed_wait_us(member);
+}
+
 static void stop_timing(struct quo_lateness *member, uint64_t now_us)
 {
-    member->slow_count +=
-        member->asked_us != 0 && now_us - member->asked_us > allowed_wait_us(member);
+    member->was_slow = is_timed_request_slow(member, now_us);
+    member->slow_count += member->was_slow;
     member->wait_us = average_wait_us(member, now_us);
     member->averaged_us = now_us;
     member->asked_us = 0;
@@ -112,6 +117,16 @@ static bool is_overdue(const struct quo_service *service, const struct quo_laten
         quicker += factor * QUO_MAX(average_wait_us(other, now_us), other->least_us) < wait_us;
     }
     return 2 * quicker > others || QUO_MUTANT(LATE_AMONG_EQUALS);
+}
+
+bool quo_lateness_is_stalled(const struct quo_service *service, uint32_t node)
+{
+    const struct quo_lateness *member = &service->liveness.lateness[node];
+    const uint64_t now_us = quo_mono_us(service->env);
+
+    return now_us < member->slow_disk_until_us ||
+           ((member->was_slow || is_timed_request_slow(member, now_us)) &&
+            is_overdue(service, member, QUO_LATE_FACTOR, now_us));
 }
 
 /* Returns whether the member is overdue, or has been a short while ago. */

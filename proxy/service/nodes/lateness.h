@@ -32,6 +32,7 @@ struct quo_lateness {
     /* The time that its large replies have needed on a good line: by now, and by `asked_us`. */
     uint64_t sending_us, sending_before_us;
     uint32_t slow_count; /* So many timed requests were slow since it became overdue. */
+    bool was_slow;       /* So was the last one. */
     bool is_late;
     bool stays_late; /* It has been overdue for several seconds, so operators may need to know. */
 };
@@ -49,6 +50,10 @@ void quo_lateness_on_down(struct quo_lateness *member, uint64_t now_us);
 /* Updates the verdicts on all members, unless that has just been done. Call it before choosing a
  * member, and at least once a second. */
 void quo_lateness_judge(struct quo_service *service);
+
+/* Returns whether the node is overdue and has shown no sign of recovery, or reports a slow disk. A
+ * node stays late for seconds after that. */
+bool quo_lateness_is_stalled(const struct quo_service *service, uint32_t node);
 
 /* Pings all proxies within the next second, so that a late one is noticed even if nothing is
  * forwarded to it. One loop of a proxy calls it every second. */

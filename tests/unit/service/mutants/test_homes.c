@@ -3,7 +3,7 @@
 #include "tests/unit/service/fake.h"
 
 #include "proxy/service/state.h"
-#include "quorate/testpoints.h"
+#include "tests/unit/service/mutants/needed.h"
 
 #define HOME 1u /* This node is in the proxy's zone. */
 #define SEEN 500u
@@ -76,6 +76,35 @@ TEST(the_home_is_enough_unless_something_as_new_is_away)
     assert_int_equal(count_replies(0, 0, false), 3);
     quo_mutant_planted = QUO_MUTANT_AWAY_IS_FIRM;
     assert_int_equal(count_replies(own_placement(), SEEN, true), 2);
+}
+
+/* The home takes 1.3 s for one request. It may then answer one more, or hang again. */
+static bool is_home_asked_after_pause(bool answers_again)
+{
+    struct quo_lateness *home = &f.service->liveness.lateness[HOME];
+
+    for (uint32_t i = 0; i < f.map.node_count; i++) {
+        f.service->liveness.lateness[i] =
+            (struct quo_lateness){.least_us = i == HOME ? 100 : 30000};
+        f.service->liveness.peers[i].latency_us = i == HOME ? 1000000 : 30000;
+    }
+    for (int i = 0; i < 2; i++) {
+        quo_lateness_on_request(home, 7, f.mono_us);
+        f.mono_us += i == 0 ? 1300000 : answers_again ? 100 : 100000;
+        quo_lateness_judge(f.service);
+        if (i == 0 || answers_again)
+            quo_lateness_on_frame(home, &(struct quo_frame){.id = 7}, f.mono_us);
+    }
+    assert_true(home->is_late);
+    const int first = f.first;
+    count_replies(own_placement(), 0, false);
+    return f.frames[first].peer == HOME;
+}
+
+TEST(a_late_home_is_asked_first_as_soon_as_it_answers_again)
+{
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_RECOVERED_HOME_AVOIDED, is_home_asked_after_pause(true));
+    assert_false(is_home_asked_after_pause(false));
 }
 
 TEST(of_two_replicas_in_the_zone_the_first_is_asked)
