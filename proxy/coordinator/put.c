@@ -50,16 +50,16 @@ static bool may_fall_back(const struct quo_put *put)
 }
 
 /* Has it fall back. */
-static void hurry(struct quo_put *put, struct quo_effects *effects);
+static void hurry(struct quo_put *put, uint64_t now_us, struct quo_effects *effects);
 
-static void judge_query(struct quo_put *put, struct quo_effects *effects)
+static void judge_query(struct quo_put *put, uint64_t now_us, struct quo_effects *effects)
 {
     enum quo_vote vote = quo_tally_vote(&put->query.replies);
 
     if (vote == QUO_VOTE_LOST && may_fall_back(put)) {
         /* Who can be reached shows what the version has to be above. */
         if ((quo_query_waiting(&put->query) & put->plan.up) == 0)
-            hurry(put, effects);
+            hurry(put, now_us, effects);
     } else if (vote == QUO_VOTE_LOST) {
         quo_put_fail_without_quorum(put, &put->query.replies, effects);
     } else if (vote == QUO_VOTE_WON) {
@@ -82,7 +82,7 @@ static void begin_query(struct quo_put *put, uint64_t now_us, struct quo_effects
     quo_put_next_round(put, effects);
     quo_query_begin(&put->query, &put->plan, &options, effects);
     /* A set that is smaller than the quorum. */
-    judge_query(put, effects);
+    judge_query(put, now_us, effects);
 }
 
 void quo_put_init_tallies(struct quo_put *put)
@@ -96,6 +96,8 @@ void quo_put_init_tallies(struct quo_put *put)
     put->maybe = 0;
     put->superseded = false;
     put->clocks.behind = 0;
+    put->overtaken.patience_us = 0;
+    put->overtaken.is_read = false;
     put->hints.asked = put->hints.kept = put->hints.failed = put->hints.final = 0;
 }
 
@@ -186,7 +188,7 @@ static bool is_hopeless(struct quo_put *put, struct quo_effects *effects)
     quo_tally_init(&tally, put->plan.sets,
                    put->options.want.fallback != 0 ? 1 : put->options.want.w);
     tally.unreachable = quo_plan_all(&put->plan) & (quo_members)~put->plan.up;
-    if (put->options.want.sloppy)
+    if (put->options.want.sloppy && (put->plan.up != 0 || !quo_put_needs_replica(put)))
         tally.unreachable = quo_put_homeless(put, tally.unreachable);
     if (quo_tally_vote(&tally) != QUO_VOTE_LOST)
         return false;
@@ -258,7 +260,7 @@ static bool try_above_promise(struct quo_put *put, struct quo_effects *effects)
     return true;
 }
 
-static void judge_store(struct quo_put *put, struct quo_effects *effects)
+static void judge_store(struct quo_put *put, uint64_t now_us, struct quo_effects *effects)
 {
     enum quo_vote acks = quo_put_vote(put, &put->acks);
     enum quo_vote disk = quo_put_vote(put, &put->disk);
@@ -269,12 +271,16 @@ static void judge_store(struct quo_put *put, struct quo_effects *effects)
         quo_put_send_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
         return;
     }
-    if ((acks != QUO_VOTE_LOST && disk != QUO_VOTE_LOST) || may_yet_be_certain(put))
+    if ((acks != QUO_VOTE_LOST && disk != QUO_VOTE_LOST) || may_yet_be_certain(put)) {
+        if (quo_put_is_out_of_patience(put, now_us))
+            (void)quo_put_seek_adoption(put, now_us, effects);
         return;
-    if (quo_put_try_other_clock(put, effects) || try_above_promise(put, effects))
+    }
+    if (quo_put_try_other_clock(put, effects) || try_above_promise(put, effects) ||
+        quo_put_seek_adoption(put, now_us, effects))
         return;
     if (may_fall_back(put)) {
-        hurry(put, effects);
+        hurry(put, now_us, effects);
         return;
     }
     if (QUO_MUTANT(RETAG_AFTER_NACK) && put->acks.refusal == QUO_NACK) {
@@ -287,7 +293,7 @@ static void judge_store(struct quo_put *put, struct quo_effects *effects)
 
 /* The version that was sent stays the only one: with another one the write could take effect twice
  * [T5]. */
-static void hurry(struct quo_put *put, struct quo_effects *effects)
+static void hurry(struct quo_put *put, uint64_t now_us, struct quo_effects *effects)
 {
     QUO_PROBE(WRITE_FELL_BACK);
     put->hurried = true;
@@ -299,7 +305,7 @@ static void hurry(struct quo_put *put, struct quo_effects *effects)
         ask_for_tag(put, effects);
     } else if (put->phase == QUO_PUT_STORE) {
         put->acks.need = put->disk.need = 1;
-        judge_store(put, effects);
+        judge_store(put, now_us, effects);
     }
 }
 
@@ -313,8 +319,10 @@ static void take_refusal(struct quo_put *put, const struct quo_event *event)
         put->maybe |= QUO_MEMBER(event->member);
     if (!quo_put_is_hintable(status))
         put->hints.final |= QUO_MEMBER(event->member);
-    if (status == QUO_NACK && quo_version_compare(event->reply->promised, put->tag) > 0)
+    if (status == QUO_NACK && quo_version_compare(event->reply->promised, put->tag) > 0) {
         put->obstacle = quo_version_max(put->obstacle, quo_query_highest(event->reply));
+        quo_put_note_overtaken(put, event->now_us);
+    }
     if (status == QUO_SKEW)
         quo_clocks_take(&put->clocks, event->member, put->tag, event->reply->now_ms);
     if (QUO_MUTANT(RETAG_AFTER_NACK)) {
@@ -387,7 +395,7 @@ static void on_store_reply(struct quo_put *put, const struct quo_event *event,
         return;
     }
     quo_put_hint_now(put, put->acks.refused, effects);
-    judge_store(put, effects);
+    judge_store(put, event->now_us, effects);
 }
 
 static void on_query_reply(struct quo_put *put, const struct quo_event *event,
@@ -401,7 +409,7 @@ static void on_query_reply(struct quo_put *put, const struct quo_event *event,
         return;
     }
     quo_query_reply(&put->query, &put->plan, event->member, event->reply, effects);
-    judge_query(put, effects);
+    judge_query(put, event->now_us, effects);
 }
 
 static void on_reply(struct quo_put *put, const struct quo_event *event,
@@ -442,11 +450,11 @@ static void on_failed(struct quo_put *put, const struct quo_event *event,
         }
     }
     if (put->phase == QUO_PUT_QUERY) {
-        judge_query(put, effects);
+        judge_query(put, event->now_us, effects);
         return;
     }
     quo_put_hint_now(put, put->acks.unreachable, effects);
-    judge_store(put, effects);
+    judge_store(put, event->now_us, effects);
 }
 
 /* [W5] Whether an addition is too late is for its slot to say, which may have counted it before. */
@@ -468,7 +476,19 @@ static void on_hinted(struct quo_put *put, const struct quo_event *event,
                       struct quo_effects *effects)
 {
     if (quo_put_take_hinted(put, event) && !put->answered)
-        judge_store(put, effects);
+        judge_store(put, event->now_us, effects);
+}
+
+static void on_adopted(struct quo_put *put, const struct quo_event *event,
+                       struct quo_effects *effects)
+{
+    if (event->round != put->round || !put->overtaken.is_read)
+        return;
+    quo_put_take_adoption(put, event);
+    if (event->newer != NULL)
+        resend(put, event->newer, effects);
+    else
+        judge_store(put, event->now_us, effects);
 }
 
 /* Nothing is decided any more, but who is awaited still counts, and who holds it too. */
@@ -515,7 +535,7 @@ static void on_timer(struct quo_put *put, const struct quo_event *event,
         return;
     }
     if (event->now_us >= patience_us(put) && event->now_us < put->deadline_us) {
-        hurry(put, effects);
+        hurry(put, event->now_us, effects);
         return;
     }
     if (event->now_us >= end_us(put)) {
@@ -529,6 +549,8 @@ static void on_timer(struct quo_put *put, const struct quo_event *event,
         quo_put_slot_timer(put, event->now_us, effects);
     else if (event->now_us >= quo_put_hint_deadline(put))
         quo_put_hint_silent(put, effects);
+    else if (quo_put_is_out_of_patience(put, event->now_us))
+        (void)quo_put_seek_adoption(put, event->now_us, effects);
 }
 
 void quo_put_init(struct quo_put *put, const struct quo_plan *plan,
@@ -575,6 +597,9 @@ static void step(struct quo_put *put, const struct quo_event *event, struct quo_
     case QUO_EVENT_HINTED:
         on_hinted(put, event, effects);
         return;
+    case QUO_EVENT_ADOPTED:
+        on_adopted(put, event, effects);
+        return;
     case QUO_EVENT_APPLIED:
     case QUO_EVENT_FORWARDED:
     case QUO_EVENT_REPAIR:
@@ -611,7 +636,7 @@ uint64_t quo_put_deadline(const struct quo_put *put)
     if (wait_end_us != 0)
         return QUO_MIN(deadline_us, wait_end_us);
     if (put->phase == QUO_PUT_STORE)
-        return QUO_MIN(deadline_us, quo_put_hint_deadline(put));
+        return QUO_MIN(QUO_MIN(deadline_us, quo_put_hint_deadline(put)), quo_put_patience_us(put));
     if (put->phase == QUO_PUT_SLOT)
         return QUO_MIN(deadline_us, put->slot.again_us);
     if (put->phase != QUO_PUT_QUERY)

@@ -8,6 +8,9 @@
  * twice. So STORE goes back to TAG only when every replica provably refused, and back to itself,
  * with the same version, under a newer epoch.
  *
+ * If only some replicas have refused a weak write for a promise, a read adopts it
+ * (put_overtaken.c).
+ *
  * A write that may fall back (`fallback`) is in a hurry when its time for the level asked for is
  * over, or that level is out of reach. Then one ack from a disk is enough: of the version that was
  * sent, if there is one, else of one above all that the query has shown.
@@ -93,6 +96,11 @@ struct quo_put {
         uint8_t pauses;    /* since everybody was busy; so often each is twice the last */
         uint64_t again_us; /* when this one ends; UINT64_MAX: there is none */
     } slot;
+    struct { /* This is about promises that have overtaken a weak write (put_overtaken.c). */
+        uint64_t patience_us; /* It waits for silent replicas until then; 0: no refusal is open. */
+        uint8_t need;         /* The last read was to leave it on so many replicas. */
+        bool is_read;         /* A read is adopting it. */
+    } overtaken;
     struct quo_clocks clocks;
     struct quo_put_hints hints;
 

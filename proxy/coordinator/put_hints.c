@@ -1,5 +1,7 @@
 #include "proxy/coordinator/put_hints.h"
 
+#include "quorate/testpoints.h"
+
 /* Of what a promise, a floor, the kind or the epoch forbids, a later attempt changes nothing. */
 bool quo_put_is_hintable(enum quo_status refusal)
 {
@@ -31,6 +33,11 @@ quo_members quo_put_homeless(const struct quo_put *put, quo_members unreachable)
     return unreachable;
 }
 
+bool quo_put_needs_replica(const struct quo_put *put)
+{
+    return put->options.want.session.is_on && !QUO_MUTANT(SESSION_TRUSTS_HINTS);
+}
+
 enum quo_vote quo_put_vote(const struct quo_put *put, const struct quo_tally *tally)
 {
     const quo_members kept = put->hints.kept;
@@ -40,7 +47,10 @@ enum quo_vote quo_put_vote(const struct quo_put *put, const struct quo_tally *ta
     counted.yes |= kept;
     counted.refused &= (quo_members)~open;
     counted.unreachable &= (quo_members)~open;
-    return quo_tally_vote(&counted);
+    const enum quo_vote vote = quo_tally_vote(&counted);
+    if (vote == QUO_VOTE_LOST || put->disk.yes != 0 || !quo_put_needs_replica(put))
+        return vote;
+    return quo_put_waiting(put) != 0 ? QUO_VOTE_OPEN : QUO_VOTE_LOST;
 }
 
 static void ask(struct quo_put *put, quo_members members, uint8_t flags,

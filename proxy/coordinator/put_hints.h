@@ -29,5 +29,8 @@ bool quo_put_take_hinted(struct quo_put *put, const struct quo_event *event);
 /* Nobody is awaited: asks for all that are still missing, once, if the write may have taken
  * effect. */
 void quo_put_hint_rest(struct quo_put *put, struct quo_effects *effects);
+/* Returns whether hints alone are not enough. No read asks a stand-in, so a session could miss its
+ * own write. */
+bool quo_put_needs_replica(const struct quo_put *put);
 
 #endif

@@ -37,6 +37,20 @@ bool quo_put_try_other_clock(struct quo_put *put, struct quo_effects *effects);
 /* Sends the record to whoever is not known to have it. */
 void quo_put_begin_store(struct quo_put *put, struct quo_effects *effects);
 
+/* put_overtaken.c */
+
+/* Notes that a replica has refused the record for a promise. */
+void quo_put_note_overtaken(struct quo_put *put, uint64_t now_us);
+/* Returns when the write stops waiting for the other replicas, or UINT64_MAX. */
+uint64_t quo_put_patience_us(const struct quo_put *put);
+/* Returns whether a write whose vote is still open should wait no longer for the other replicas. */
+bool quo_put_is_out_of_patience(const struct quo_put *put, uint64_t now_us);
+/* Asks for a read that adopts the write, if that can help. Returns whether one is under way, or is
+ * yet to come. */
+bool quo_put_seek_adoption(struct quo_put *put, uint64_t now_us, struct quo_effects *effects);
+/* Counts the replicas of an ADOPTED event as acks. */
+void quo_put_take_adoption(struct quo_put *put, const struct quo_event *event);
+
 /* put_slot.c */
 
 /* Sends the addition to a slot, or answers that it cannot. */

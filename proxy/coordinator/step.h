@@ -26,6 +26,8 @@ enum quo_event_type {
     QUO_EVENT_REPAIR,    /* the repair that was asked for may be: `has_record` */
     QUO_EVENT_HINTED,    /* hints for `members` that are awaited in `round`: `status` is OK if they
                             are kept, or says why not */
+    QUO_EVENT_ADOPTED,   /* The read that `round` asked for has ended. `members` have the write on
+                            disk, or a later change if `status` is SUPERSEDED; none if it failed. */
 };
 
 struct quo_event {
@@ -35,7 +37,8 @@ struct quo_event {
     quo_members members; /* UNSENT, HINTED */
     uint16_t round;      /* of the request: REPLY, FAILED, UNSENT, HINTED */
     const struct quo_msg_reply *reply;
-    /* With a reply of WRONG_EPOCH: the plan under the newer entry; NULL if that cannot be used. */
+    /* With ADOPTED or a reply of WRONG_EPOCH: the plan under the newer entry; NULL if that cannot
+     * be used. */
     const struct quo_plan *newer;
     struct quo_version tag, next;
     enum quo_decision decision;
@@ -80,7 +83,8 @@ enum quo_effect_type {
     QUO_EFFECT_APPLY,  /* apply the change to the record kept (`nothing`: to no record), for ballot
                           `version`; `first`, `sent`, `floor` and `notes` as in quo_change_context.
                           Once something is decided the record kept is not asked for again */
-    QUO_EFFECT_ADOPT,  /* give the record that was made the value of the write in this reply */
+    QUO_EFFECT_ADOPT,  /* give the record that was made the value of the write in this reply, or
+                          without a reply that of the write which the read is to adopt */
     QUO_EFFECT_RECALL, /* ask `member` for the note of this operation; of a bundle, for that of each
                           keyed write, under `round` and the rounds just below it */
     QUO_EFFECT_NOTE, /* have `member` note, each by a request of its own, the entries of the record
@@ -95,6 +99,8 @@ enum quo_effect_type {
     QUO_EFFECT_HINT,     /* have a node that is no member keep the record made for `member`; with
                             QUO_HINT_AWAITED in `flags`, one that keeps none for another member, and
                             HINTED tells what came of it */
+    QUO_EFFECT_ASK_ADOPTION, /* Start a read that adopts this write on `flags` replicas, with a
+                                ballot above `version`. ADOPTED follows. */
 };
 
 #define QUO_HINT_AWAITED 1u

@@ -73,6 +73,8 @@ static void on_applied(struct quo_rmw *rmw, const struct quo_event *event,
         quo_rmw_recall_idempotency_notes(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_NOTE) {
         quo_rmw_store_idempotency_notes(rmw, event->notes, event->now_us, effects);
+    } else if (quo_rmw_lacks_overtaken(rmw)) {
+        quo_rmw_adopt_overtaken(rmw, event->now_us, effects);
     } else if (rmw->options.purpose != QUO_RMW_WRITE &&
                quo_fetch_hides(&rmw->fetch, &rmw->promises, rmw->promises.eventual)) {
         quo_rmw_fetch_hidden(rmw, event->now_us, effects);
@@ -328,6 +330,7 @@ static void step(struct quo_rmw *rmw, const struct quo_event *event, struct quo_
     case QUO_EVENT_HEDGE:
     case QUO_EVENT_REPAIR:
     case QUO_EVENT_HINTED:
+    case QUO_EVENT_ADOPTED:
         break;
     }
     QUO_UNREACHABLE();

@@ -70,7 +70,9 @@ struct quo_rmw_options {
     struct quo_version seen;    /* what it has seen */
     /* The eventual write that the read found, which Rs promises may not show; or none [V5]. */
     struct quo_version found;
-    struct quo_version hidden; /* The same goes for this one, which is not the newest record. */
+    struct quo_version hidden;    /* The same goes for this one, which is not the newest record. */
+    struct quo_version overtaken; /* The weak write that this read is to adopt, or none [S14]. */
+    uint8_t overtaken_flags;      /* These are the flags of its record. */
     /* What is recorded is kept for a time that is counted from the ballot's: one that is more than
      * QUO_SKEW_MAX_MS below the clocks of all who promise it is refused, with QUO_SKEW. */
     bool dated;
@@ -192,5 +194,7 @@ quo_members quo_rmw_waiting(const struct quo_rmw *rmw);
 /* [S11] Returns whether its record is chosen, and has probably displaced an eventual write. Whoever
  * asks for a SETTLE sends the release. */
 bool quo_rmw_may_release(const struct quo_rmw *rmw);
+/* Returns the members that have the record of a successful answer on disk. */
+quo_members quo_rmw_holders(const struct quo_rmw *rmw);
 
 #endif

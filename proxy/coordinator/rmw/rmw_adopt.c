@@ -54,6 +54,16 @@ void quo_rmw_fetch_hidden(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     effect->value_max = UINT32_MAX;
 }
 
+static void adopt_write(struct quo_rmw *rmw, struct quo_version write, uint8_t flags,
+                        uint64_t now_us, struct quo_effects *effects)
+{
+    rmw->has_adopted = true;
+    rmw->fetch.kept_flags = flags & (uint8_t)~QUO_RECORD_BLIND;
+    rmw->fetch.kept_changed = write;
+    quo_effects_add(effects, QUO_EFFECT_ADOPT);
+    quo_rmw_begin_accept(rmw, now_us, effects);
+}
+
 void quo_rmw_on_hidden(struct quo_rmw *rmw, const struct quo_event *event,
                        struct quo_effects *effects)
 {
@@ -73,9 +83,33 @@ void quo_rmw_on_hidden(struct quo_rmw *rmw, const struct quo_event *event,
         return;
     }
     QUO_PROBE(HIDDEN_ADOPTED);
-    rmw->has_adopted = true;
-    rmw->fetch.kept_flags = write.flags & (uint8_t)~QUO_RECORD_BLIND;
-    rmw->fetch.kept_changed = write.version;
-    quo_effects_add(effects, QUO_EFFECT_ADOPT);
-    quo_rmw_begin_accept(rmw, event->now_us, effects);
+    adopt_write(rmw, write.version, write.flags, event->now_us, effects);
+}
+
+bool quo_rmw_lacks_overtaken(const struct quo_rmw *rmw)
+{
+    const struct quo_version write = rmw->options.overtaken;
+
+    if (quo_version_is_none(write) || QUO_MUTANT(ADOPTED_OVER_LATER))
+        return !quo_version_is_none(write);
+    return quo_version_compare(write, rmw->promises.eventual) >= 0 &&
+           (quo_version_is_none(rmw->promises.newest) ||
+            quo_version_compare(write, rmw->fetch.kept_changed) > 0);
+}
+
+void quo_rmw_adopt_overtaken(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+{
+    /* A later delete may have been collected, and the write would bring its key back. */
+    if (quo_version_compare(rmw->options.overtaken, rmw->promises.floor) <= 0 &&
+        !QUO_MUTANT(ADOPTED_BELOW_FLOOR)) {
+        quo_rmw_refuse(rmw, QUO_NACK, effects);
+        return;
+    }
+    QUO_PROBE(OVERTAKEN_ADOPTED);
+    adopt_write(rmw, rmw->options.overtaken, rmw->options.overtaken_flags, now_us, effects);
+}
+
+quo_members quo_rmw_holders(const struct quo_rmw *rmw)
+{
+    return rmw->phase == QUO_RMW_ACC ? rmw->acks.yes : quo_rmw_durable_holders_of_newest(rmw);
 }

@@ -129,6 +129,10 @@ struct quo_version quo_rmw_erased_upto(struct quo_rmw *rmw);
 void quo_rmw_fetch_hidden(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 void quo_rmw_on_hidden(struct quo_rmw *rmw, const struct quo_event *event,
                        struct quo_effects *effects);
+/* [S14] Returns whether the write that the read is to adopt is later than all that the promises
+ * show. The second adopts it then, and may answer. */
+bool quo_rmw_lacks_overtaken(const struct quo_rmw *rmw);
+void quo_rmw_adopt_overtaken(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 
 /* rmw_held.c */
 

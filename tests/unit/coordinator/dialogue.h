@@ -49,15 +49,25 @@ static inline const char *send_event(struct quo_event event)
     };
     /* Effects with an @ go to a member, and those without a name are left out. */
     static const char *const names[] = {
-        [QUO_EFFECT_QUERY] = "@query",      [QUO_EFFECT_STORE] = "@store",
-        [QUO_EFFECT_SLOT] = "@slot",        [QUO_EFFECT_KEEP] = "",
-        [QUO_EFFECT_HEDGE] = "hedge",       [QUO_EFFECT_CORRECT_CLOCK] = "correct",
-        [QUO_EFFECT_TRUST_CLOCK] = "trust", [QUO_EFFECT_TAG] = "tag",
-        [QUO_EFFECT_PREP] = "@prep",        [QUO_EFFECT_ACC] = "@acc",
-        [QUO_EFFECT_APPLY] = "apply",       [QUO_EFFECT_RECALL] = "@recall",
-        [QUO_EFFECT_NOTE] = "@note",        [QUO_EFFECT_REMEMBER] = "remember",
-        [QUO_EFFECT_FORWARD] = "forward",   [QUO_EFFECT_ANSWER] = "",
-        [QUO_EFFECT_REPAIR] = "repair",     [QUO_EFFECT_HINT] = "",
+        [QUO_EFFECT_QUERY] = "@query",
+        [QUO_EFFECT_STORE] = "@store",
+        [QUO_EFFECT_SLOT] = "@slot",
+        [QUO_EFFECT_KEEP] = "",
+        [QUO_EFFECT_HEDGE] = "hedge",
+        [QUO_EFFECT_CORRECT_CLOCK] = "correct",
+        [QUO_EFFECT_TRUST_CLOCK] = "trust",
+        [QUO_EFFECT_TAG] = "tag",
+        [QUO_EFFECT_PREP] = "@prep",
+        [QUO_EFFECT_ACC] = "@acc",
+        [QUO_EFFECT_APPLY] = "apply",
+        [QUO_EFFECT_RECALL] = "@recall",
+        [QUO_EFFECT_NOTE] = "@note",
+        [QUO_EFFECT_REMEMBER] = "remember",
+        [QUO_EFFECT_FORWARD] = "forward",
+        [QUO_EFFECT_ANSWER] = "",
+        [QUO_EFFECT_REPAIR] = "repair",
+        [QUO_EFFECT_HINT] = "",
+        [QUO_EFFECT_ASK_ADOPTION] = "adoption",
     };
     static char text[256];
     size_t len = 0;

@@ -237,6 +237,9 @@ static void print_effect(struct script *s, const struct quo_effect *e)
     case QUO_EFFECT_ADOPT:
         put(s, "adopt\n");
         return;
+    case QUO_EFFECT_ASK_ADOPTION:
+        put(s, "adoption on %u?\n", e->flags);
+        return;
     case QUO_EFFECT_KEEP:
         put(s, "keep\n");
         return;

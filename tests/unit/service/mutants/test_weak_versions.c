@@ -3,7 +3,7 @@
 
 #include "proxy/http/common/session.h"
 #include "quorate/gauge.h"
-#include "quorate/testpoints.h"
+#include "tests/unit/service/mutants/needed.h"
 
 #define OLD 400u
 #define SEEN 500u
@@ -187,12 +187,59 @@ static struct quo_version refuse_eventual_write(void)
     return nack.promised;
 }
 
-TEST(an_eventual_write_that_all_refuse_is_sent_above_their_promise)
+TEST(without_that_rule_it_needs_consensus)
 {
     quo_mutant_planted = QUO_MUTANT_PROMISE_REFUSES_WEAK;
     refuse_eventual_write();
-    assert_int_equal(a.response.verdict, QUO_VERDICT_REFUSED);
-    quo_mutant_planted = QUO_MUTANT_NONE;
+    fake_next(&f, QUO_MESSAGE_PREP);
+}
+
+/* One replica takes a write with w=2, and two refuse it. The promises then show no record, and a
+ * floor that is `above` the write's version. Returns whether the write succeeds. */
+static bool is_overtaken_write_adopted(int above)
+{
+    struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "k", QUO_LEVEL_EVENTUAL);
+    struct quo_version version = QUO_VERSION_NONE;
+    struct quo_msg_prep prep;
+
+    put.consistency.w = 2;
+    f.first = f.count = 0;
+    fake_submit(&f, &put, &a);
+    for (int i = 0; i < 3; i++) {
+        const struct fake_frame store = fake_next(&f, QUO_MESSAGE_STORE);
+        version = fake_stored_version(&store);
+        const struct quo_msg_reply nack = {.status = QUO_NACK, .promised = {version.hlc + 9, 1}};
+        if (i == 0)
+            fake_reply_store(&f, &store, QUO_OK);
+        else
+            fake_deliver(&f, store.peer, store.id, &nack);
+    }
+    for (int i = 0; i < 3; i++) {
+        const struct fake_frame frame = fake_next(&f, QUO_MESSAGE_PREP);
+        assert_int_equal(quo_msg_prep_decode(quo_slice(frame.body, frame.body_len), &prep), QUO_OK);
+        const struct quo_msg_reply promise = {.flags = QUO_REPLY_DURABLE,
+                                              .promised = prep.ballot,
+                                              .floor = {version.hlc + (uint64_t)above, 0}};
+        fake_deliver(&f, frame.peer, frame.id, &promise);
+    }
+    for (int i = 0; i < 2 && a.response.outcome != QUO_UNKNOWN; i++) {
+        const struct fake_frame acc = fake_next(&f, QUO_MESSAGE_ACC);
+        fake_deliver(&f, acc.peer, acc.id, &(struct quo_msg_reply){.flags = QUO_REPLY_DURABLE});
+    }
+    assert_true(quo_version_equal(a.response.receipt.version, version));
+    return a.response.verdict == QUO_VERDICT_WRITTEN;
+}
+
+TEST(an_overtaken_write_keeps_its_version_and_never_passes_a_floor)
+{
+    assert_true(is_overtaken_write_adopted(0));
+    assert_true(a.response.receipt.stable && !a.response.receipt.superseded);
+    assert_int_equal(a.response.receipt.round_trips, 3);
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_ADOPTED_BELOW_FLOOR, !is_overtaken_write_adopted(1));
+}
+
+TEST(an_eventual_write_that_all_refuse_is_sent_above_their_promise)
+{
     const struct quo_version promise = refuse_eventual_write();
     const struct fake_frame again = fake_next(&f, QUO_MESSAGE_STORE);
     assert_true(quo_version_compare(fake_stored_version(&again), promise) > 0);
