@@ -76,6 +76,13 @@ static void choose_bound(struct sim *sim, const struct sim_op *op, struct quo_as
                             .stale_ms = (uint32_t)sim_between(&sim->rng, 1, 100)};
 }
 
+/* In one world of six, most weak writes are sloppy. */
+static void choose_sloppy(const struct sim *sim, const struct sim_op *op, struct quo_ask *ask)
+{
+    ask->sloppy = sim->seed % 6 == 4 && op->seen.id % 4 != 0 && op->type != QUO_REQUEST_GET &&
+                  may_fall_back(sim, op) && (!ask->has_level || ask->level == QUO_LEVEL_EVENTUAL);
+}
+
 bool sim_choose_proxy(struct sim *sim, uint32_t *ret)
 {
     uint32_t start = (uint32_t)sim_below(&sim->rng, sim->swarm.proxies);
@@ -183,6 +190,7 @@ void sim_client_next(struct sim *sim, uint32_t client)
     struct quo_ask ask = sim_choose_ask(sim);
     choose_fallback(sim, op, &ask);
     choose_bound(sim, op, &ask);
+    choose_sloppy(sim, op, &ask);
     sim_op_ask(sim, op, &ask);
     sim_op_send(sim, op, proxy);
     if (sim_chance(&sim->rng, s->abandon_permille))

@@ -143,7 +143,10 @@ static void judge_write(const struct claim *c)
     /* Nothing was there, and nothing was done. */
     if (!written && quo_version_is_none(c->version))
         return;
-    if (r->acks < asked->w || r->disk < asked->dw)
+    if (r->hints > 0 &&
+        !(asked->sloppy && sim_oracle_know(c->sim, c->op->seen.key, c->version)->hinted))
+        overclaims(c, "%u hints that nobody has asked for", r->hints);
+    if (r->acks + r->hints < asked->w || r->disk + r->hints < asked->dw)
         overclaims(c, "%u acks and %u on disk where w=%u and dw=%u were asked", r->acks, r->disk,
                    asked->w, asked->dw);
     if (asked->strong && !on_quorum(c, QUO_MAX(asked->w, namespace_of(c)->ws)))

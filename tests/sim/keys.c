@@ -55,10 +55,9 @@ uint32_t sim_key_of_data(struct quo_slice data_key)
 }
 
 /* "v000042" and a filling that depends on it: a mix-up of bytes shows. */
-struct quo_slice sim_value(uint32_t value, uint32_t len)
+static struct quo_slice make_value(uint8_t bytes[SIM_VALUE_LEN_MAX], uint32_t value, uint32_t len)
 {
-    static uint8_t bytes[SIM_VALUE_LEN_MAX];
-    QUO_REQUIRE(len >= SIM_VALUE_LEN_MIN && len <= sizeof bytes);
+    QUO_REQUIRE(len >= SIM_VALUE_LEN_MIN && len <= SIM_VALUE_LEN_MAX);
     bytes[0] = 'v';
     uint32_t rest = value;
     for (uint32_t i = DIGITS; i > 0; i--, rest /= 10)
@@ -67,8 +66,16 @@ struct quo_slice sim_value(uint32_t value, uint32_t len)
     return quo_slice(bytes, len);
 }
 
+struct quo_slice sim_value(uint32_t value, uint32_t len)
+{
+    static uint8_t bytes[SIM_VALUE_LEN_MAX];
+    return make_value(bytes, value, len);
+}
+
 uint32_t sim_value_of(const struct sim *sim, struct quo_slice bytes)
 {
+    /* A request that is being submitted may still need the buffer of sim_value. */
+    uint8_t right[SIM_VALUE_LEN_MAX];
     if (bytes.len < SIM_VALUE_LEN_MIN || bytes.data[0] != 'v')
         return 0;
     uint32_t value = 0;
@@ -80,7 +87,7 @@ uint32_t sim_value_of(const struct sim *sim, struct quo_slice bytes)
     bool writes = op->seen.type == QUO_HISTORY_PUT || op->seen.type == QUO_HISTORY_CAS;
     if (!sim_op_is_first(op) || !writes || op->seen.value != value)
         return 0;
-    return quo_slice_equal(bytes, sim_value(value, op->value_len)) ? value : 0;
+    return quo_slice_equal(bytes, make_value(right, value, op->value_len)) ? value : 0;
 }
 
 bool sim_number_of(struct quo_slice bytes, int64_t *ret)

@@ -148,10 +148,13 @@ static void judge_hint_sent(struct sim *sim, struct quo_slice body)
     struct quo_msg_hint hint;
     enum quo_status status = quo_msg_hint_decode(body, &hint);
     QUO_REQUIRE(status == QUO_OK);
-    struct sim_known_version *known =
-        know_record(sim, sim_key_index(hint.ns, hint.key), hint.record);
-    if (known != NULL)
-        known->hinted = true;
+    const uint32_t key = sim_key_index(hint.ns, hint.key);
+    struct sim_known_version *known = know_record(sim, key, hint.record);
+    if (known == NULL)
+        return;
+    /* A sloppy write may reach no replica, so that only its hints show its version. */
+    judge_tag(sim, key, known, hint.record);
+    known->hinted = true;
 }
 
 void sim_oracle_sent(const struct sim_process *proxy, const struct sim_frame *frame)
