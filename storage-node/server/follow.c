@@ -39,7 +39,6 @@ void quo_follow_adopt_namespaces(struct quo_server *server, const struct quo_map
         struct quo_namespace *noted = &server->namespaces_noted[i];
         *noted = server->namespaces_known[i];
         noted->kind = quo_collection_kind(quo_collection_ns(0, QUO_COLLECTION_NOTES), noted->kind);
-        noted->value_max = QUO_NOTE_VALUE_SIZE;
     }
 }
 

@@ -132,12 +132,16 @@ static void run(struct quo_server *server, const struct quo_data_request *reques
         quo_reply_refusal(server, request, status);
 }
 
-/* The longest value that the request may bring. A slot grows with what it remembers, whatever the
- * namespace allows its clients. */
-static size_t value_max(const struct quo_data_request *request)
+size_t quo_write_value_max(const struct quo_data_request *request)
 {
-    bool is_slot = quo_collection_of(request->ns_id) == QUO_COLLECTION_COUNTER;
-    return is_slot ? QUO_SLOT_VALUE_MAX : request->ns->value_max;
+    switch (quo_collection_of(request->ns_id)) {
+    case QUO_COLLECTION_COUNTER:
+        return QUO_SLOT_VALUE_MAX;
+    case QUO_COLLECTION_NOTES:
+        return QUO_NOTE_VALUE_SIZE;
+    default:
+        return QUO_VALUE_MAX;
+    }
 }
 
 /* Bytes that the request may make us keep. */
@@ -191,7 +195,7 @@ void quo_write_start(struct quo_server *server, struct quo_data_request *request
     enum quo_status status = quo_replica_skew(request->version, now_ms);
     if (status == QUO_OK)
         status = quo_replica_skew(request->next, now_ms);
-    if (status == QUO_OK && value_len > value_max(request))
+    if (status == QUO_OK && value_len > quo_write_value_max(request))
         status = QUO_MALFORMED;
     if (status == QUO_OK && brings_back(server, request))
         status = QUO_BAD_KIND;

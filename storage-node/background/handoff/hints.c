@@ -131,7 +131,7 @@ static void take(struct quo_server *server, struct quo_data_request *request, ui
         quo_reply_wrong_epoch(server, request);
         return;
     }
-    if (status == QUO_OK && value_len > request->ns->value_max)
+    if (status == QUO_OK && value_len > quo_write_value_max(request))
         status = QUO_MALFORMED;
     struct quo_handoff_target *target =
         server->background->hints != NULL

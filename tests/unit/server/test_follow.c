@@ -55,12 +55,10 @@ SERVER_TEST(test_limits_change_and_what_is_under_way_goes_on)
     static const uint8_t bytes[2 * VALUE_MAX_OF_LWW];
     struct harness *h = *state;
     const struct quo_slice large = quo_slice(bytes, sizeof bytes);
-    assert_int_equal(status_of(h, put_value(h, NS_LWW, "key", 1, QUO_STORE_SYNC, large)),
-                     QUO_MALFORMED);
     const uint64_t under_way = put_synced(h, "other", 1), prepared = prep(h, "key", 1);
     add_namespace(h, NS_NEW);
     for (uint32_t i = 0; i < h->map->namespace_count; i++)
-        h->map->namespaces[i].value_max = sizeof bytes;
+        h->map->namespaces[i].value_max = 1;
     follow(h);
     assert_int_equal(status_of(h, under_way), QUO_OK);
     assert_int_equal(status_of(h, prepared), QUO_OK);

@@ -226,18 +226,23 @@ TEST(a_node_that_is_no_more_gets_no_hints)
     expect(&s.h, hinted_try(&s, THIRD, "k", 3), QUO_NOT_REPLICA);
 }
 
+TEST(a_value_from_before_the_limit_was_lowered_is_kept)
+{
+    static uint8_t large[VALUE_MAX_OF_LWW + 1];
+    const uint64_t id =
+        hinted_send(&s, THIRD, NS_LWW, QUO_RECORD_BLIND, "k", 1, quo_slice(large, sizeof large));
+    settle(&s.h);
+    expect(&s.h, id, QUO_OK);
+}
+
 TEST(what_is_wrong_is_refused)
 {
     struct quo_slice value = quo_slice_of("value");
-    static uint8_t large[VALUE_MAX_OF_LWW + 1];
     expect(&s.h, hinted_try(&s, SELF, "k", 1), QUO_MALFORMED);
     expect(&s.h, hinted_try(&s, STRANGER, "k", 1), QUO_NOT_REPLICA);
     expect(&s.h, hinted_send(&s, THIRD, NS_LWW, 0, "k", 1, value), QUO_MALFORMED);
     expect(&s.h, hinted_send(&s, THIRD, NS_CAS, QUO_RECORD_BLIND, "k", 1, value), QUO_BAD_KIND);
     expect(&s.h, hinted_send(&s, THIRD, 77, QUO_RECORD_BLIND, "k", 1, value), QUO_BAD_KIND);
-    expect(&s.h,
-           hinted_send(&s, THIRD, NS_LWW, QUO_RECORD_BLIND, "k", 1, quo_slice(large, sizeof large)),
-           QUO_MALFORMED);
     expect(&s.h, hinted_try(&s, THIRD, "k", (QUO_SKEW_MAX_MS + 1) << 16), QUO_SKEW);
     s.h.partition = PARTITIONS;
     expect(&s.h, hinted_try(&s, THIRD, "k", 1), QUO_MALFORMED);
@@ -245,7 +250,7 @@ TEST(what_is_wrong_is_refused)
     send_frame(&s.h, QUO_MESSAGE_HINT, "short", 5);
     expect(&s.h, s.h.last_id, QUO_MALFORMED);
     assert_int_equal(hinted_stored(&s), 0);
-    assert_int_equal(STAT(&s.h, hints), 9);
+    assert_int_equal(STAT(&s.h, hints), 8);
     quo_server_drain(s.h.server);
     expect(&s.h, hinted_try(&s, THIRD, "k", 1), QUO_READ_ONLY);
 }

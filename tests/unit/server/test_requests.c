@@ -1,5 +1,7 @@
 /* What is refused before any rule of its message: bytes, kinds, clocks, limits; and peers that
  * left. */
+#include "quorate/collection.h"
+#include "quorate/note.h"
 #include "tests/unit/server/harness.h"
 
 static const uint8_t types[] = {QUO_MESSAGE_QUERY, QUO_MESSAGE_STORE, QUO_MESSAGE_PREP,
@@ -227,19 +229,19 @@ SERVER_TEST(test_versions_from_the_future)
     assert_int_equal(STAT(h, skews), 4);
 }
 
-SERVER_TEST(test_value_limit_of_the_namespace)
+/* The limit may have been lowered since the value was written. */
+SERVER_TEST(test_only_notes_are_limited_to_less_than_any_value)
 {
+    static const uint8_t bytes[100001];
     struct harness *h = *state;
-    uint8_t value[VALUE_MAX_OF_LWW + 1] = {0};
-    expect(h, put_value(h, NS_LWW, "a", 1, 0, quo_slice(value, VALUE_MAX_OF_LWW)), QUO_OK);
-    expect(h, put_value(h, NS_LWW, "a", 2, 0, quo_slice(value, VALUE_MAX_OF_LWW + 1)),
+    const struct quo_slice large = quo_slice(bytes, sizeof bytes);
+    const uint32_t notes = quo_collection_ns(NS_CAS, QUO_COLLECTION_NOTES);
+    expect(h, put_value(h, NS_LWW, "a", 1, 0, large), QUO_OK);
+    expect(h, put_value(h, notes, "a", 1, 0, quo_slice(bytes, QUO_NOTE_VALUE_SIZE + 1)),
            QUO_MALFORMED);
-    uint8_t *large = calloc(1, 100001);
-    expect(h, acc_value(h, NS_CAS, "a", 1, 0, quo_slice(large, 100001)), QUO_MALFORMED);
-    uint64_t fits = acc_value(h, NS_CAS, "a", 1, 0, quo_slice(large, 100000));
+    const uint64_t accepted = acc_value(h, NS_CAS, "a", 1, 0, large);
     settle(h);
-    expect(h, fits, QUO_OK);
-    free(large);
+    expect(h, accepted, QUO_OK);
 }
 
 static void start_small(struct harness *h, uint64_t memory_max)
