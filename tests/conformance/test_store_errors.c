@@ -182,6 +182,32 @@ TEST(reopening_waits_for_pins_and_room_and_gives_up_the_snapshots)
     assert_int_equal(get_figures().syncs, 0);
 }
 
+/* Each transfer's PREP pins a record until its commit has failed. */
+TEST(a_broken_log_is_reopened_between_commits_but_only_once_a_second)
+{
+    struct quo_pinned pinned = {0};
+
+    assert_int_equal(load_wait(&loop, engine, QUO_FAMILY_DATA, key_of(0), &pinned), QUO_OK);
+    write_error = FULL_LOG;
+    assert_int_equal(put_bytes(1).status, QUO_DISK_FULL);
+    write_error = NULL;
+    engine->ops->end_turn(engine);
+    assert_int_equal(get_figures().reopened, 0);
+    engine->ops->release(engine, &pinned);
+    open_error = FULL_LOG;
+    engine->ops->end_turn(engine);
+    open_error = NULL;
+    int turns = 0;
+    for (; get_figures().reopened == 0; pause_ms(1)) {
+        assert_true(++turns < PATIENCE_S * 1000);
+        engine->ops->end_turn(engine);
+    }
+    assert_true(turns > 1);
+    assert_int_equal(load_wait(&loop, engine, QUO_FAMILY_DATA, key_of(0), &pinned), QUO_OK);
+    assert_int_equal(put_bytes(1).status, QUO_OK);
+    engine->ops->release(engine, &pinned);
+}
+
 TEST(a_store_that_could_not_be_reopened_fails_reads_and_acknowledges_no_dropped_write)
 {
     /* The first round drops a put, and the second a delete. */

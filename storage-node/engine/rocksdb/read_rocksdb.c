@@ -108,6 +108,7 @@ void quo_rocks_end_turn(struct quo_store *store)
     /* The keeper may find damage while nothing is read or written. */
     quo_rocks_notify_damage_watcher(s);
     quo_rocks_remove_bad_blocks(s);
+    quo_rocks_reopen_between_commits(s);
     quo_readers_submit_staged_loads(&s->key_readers);
     quo_readers_submit_staged_loads(&s->range_readers);
 }

@@ -8,6 +8,7 @@
 #include "storage-node/engine/rocksdb/large_rocksdb.h"
 #include "storage-node/engine/rocksdb/wal_check.h"
 
+#define REOPEN_EVERY_MS 1000
 #define CORRECTIONS_MAX 16u /* indexes and filters corrected during one open */
 
 /* Locks the gate for writing, after interrupting any compaction by the keeper. */
@@ -96,6 +97,15 @@ enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s)
     }
     pthread_rwlock_unlock(&s->gate);
     return status;
+}
+
+void quo_rocks_reopen_between_commits(struct rocks_store *s)
+{
+    if (!s->log_broken || s->failed || s->commit != NULL || atomic_load(&s->pins) != 0 ||
+        quo_rocks_monotonic_ms() < s->reopen_due_ms)
+        return;
+    (void)quo_rocks_reopen_after_full_disk(s);
+    s->reopen_due_ms = quo_rocks_monotonic_ms() + REOPEN_EVERY_MS;
 }
 
 /* A dropped block can uncover writes that were released long ago, and whose keys may have been

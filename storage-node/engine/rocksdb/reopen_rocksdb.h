@@ -11,6 +11,9 @@ enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message
  * has something to flush, and a write before that may abort the process. This runs on the loop and
  * blocks it, because the loop's batches and reads use the open database's families. */
 enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s);
+/* Tries that once a second while the log is broken. A commit tries too, but cannot succeed while
+ * its own request pins a record. Call this at the end of a turn, when hardly anything is pinned. */
+void quo_rocks_reopen_between_commits(struct rocks_store *s);
 
 /* Tells the watcher of new damage, and schedules its removal. */
 void quo_rocks_notify_damage_watcher(struct rocks_store *s);

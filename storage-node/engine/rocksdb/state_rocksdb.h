@@ -68,6 +68,7 @@ struct rocks_store {
     /* Only the loop uses the rest, except that the writer reads `commit` after commit_came. */
     struct quo_commit *commit; /* the commit in progress */
     bool log_broken;           /* an append failed, so this log accepts no more writes */
+    int64_t reopen_due_ms;     /* The next try to reopen it between commits waits until then. */
     struct quo_damage damage;
     struct quo_hole_watcher *watcher; /* or NULL */
     bool wants_mending;               /* the database must be reopened to remove damage */
@@ -124,5 +125,7 @@ static inline void disable_perf_counters(void)
 /* If a block with keys of derived_keys.h was removed, deletes their mark. Requires an open database
  * without a commit under way. Returns false, with s->failure, if that cannot be written. */
 bool quo_rocks_invalidate_derived_keys(struct rocks_store *s);
+
+int64_t quo_rocks_monotonic_ms(void);
 
 #endif
