@@ -71,18 +71,35 @@ static bool has_plan_raised_replica_count(const struct quo_map *map, const struc
     return next->n > ns->n && (is_named || growth->needs_map > map->epoch);
 }
 
-/* Returns the name of a setting that must not change but has, or NULL [C3]. Processes adopt a map
- * at different times, so quorums under both maps must intersect. The retention of idempotency keys
- * also determines how long nodes keep deletes. */
+/* Returns the name of a setting that must never change but has, or NULL [C3]. Stored records were
+ * written under the kind, and quorums under both maps must intersect. */
 static const char *find_forbidden_change(const struct quo_namespace *ns,
                                          const struct quo_namespace *next)
 {
-    return next->kind != ns->kind                 ? "kind"
-           : next->n != ns->n                     ? "n"
-           : next->rs != ns->rs                   ? "rs"
-           : next->ws != ns->ws                   ? "ws"
-           : next->retention_s != ns->retention_s ? "idempotency_retention"
-                                                  : NULL;
+    return next->kind != ns->kind ? "kind"
+           : next->n != ns->n     ? "n"
+           : next->rs != ns->rs   ? "rs"
+           : next->ws != ns->ws   ? "ws"
+                                  : NULL;
+}
+
+enum quo_status quo_map_check_fixed_settings(const struct quo_map *map, const struct quo_map *newer,
+                                             char *why, size_t why_size)
+{
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        const struct quo_namespace *ns = &map->namespaces[i];
+        const struct quo_namespace *next = find_namespace(newer, ns->id);
+        if (next == NULL)
+            continue;
+        const struct quo_namespace expected = quo_namespace_resized(
+            ns, has_plan_raised_replica_count(map, newer, ns, next) ? next->n : ns->n);
+        const char *member = find_forbidden_change(&expected, next);
+        if (member != NULL)
+            return REFUSE("namespaces: ", member, " of ", ns->name,
+                          (" cannot change in a map file; leave it as it was, or add a namespace "
+                           "with an id of its own"));
+    }
+    return QUO_OK;
 }
 
 static enum quo_status check_namespaces(const struct quo_map *map, const struct quo_map *newer,
@@ -104,13 +121,11 @@ static enum quo_status check_namespaces(const struct quo_map *map, const struct 
             return REFUSE("namespaces: ", next->name,
                           (" was removed, with its data; take the newest map, GET "
                            "/v1/cluster/map, and change that one"));
-        const struct quo_namespace expected = quo_namespace_resized(
-            ns, has_plan_raised_replica_count(map, newer, ns, next) ? next->n : ns->n);
-        const char *member = find_forbidden_change(&expected, next);
-        if (member != NULL)
-            return REFUSE("namespaces: ", member, " of ", ns->name,
-                          (" cannot change while the cluster runs; leave it as it was, or add a "
-                           "namespace with an id of its own"));
+        /* The retention also determines how long nodes keep deletes. */
+        if (next->retention_s != ns->retention_s)
+            return REFUSE("namespaces: idempotency_retention of ", ns->name,
+                          (" cannot change while the cluster runs; put it back, or restart all "
+                           "nodes and then all proxies with this map"));
     }
     return QUO_OK;
 }
@@ -199,6 +214,8 @@ enum quo_status quo_map_check_successor(const struct quo_map *map, const struct 
     enum quo_status status = check_map_header(map, newer, why, why_size);
     if (status == QUO_OK)
         status = quo_map_check_no_moves_lost(map, newer, why, why_size);
+    if (status == QUO_OK)
+        status = quo_map_check_fixed_settings(map, newer, why, why_size);
     if (status == QUO_OK && !in_force && !quo_map_has_entries(newer))
         status = check_same_replicas(map, newer, why, why_size);
     else if (status == QUO_OK && !in_force && newer->epoch == map->epoch + 1)

@@ -305,6 +305,11 @@ void quo_map_copy(struct quo_map *to, const struct quo_map *from);
 enum quo_status quo_map_check_successor(const struct quo_map *map, const struct quo_map *newer,
                                         bool in_force, char *why, size_t why_size);
 
+/* Checks that `newer` keeps each namespace's kind and quorums, unless a plan has changed them. Not
+ * even a restart may. Returns QUO_OK, or QUO_INVALID with a sentence in `why`. */
+enum quo_status quo_map_check_fixed_settings(const struct quo_map *map, const struct quo_map *newer,
+                                             char *why, size_t why_size);
+
 /* Whether a map of a higher epoch can have come after `map`: a copy of an older one, whose epoch
  * was raised by hand, does not know where partitions are by now. No process may begin or go on with
  * such a map. Requires the same `partition_count`. QUO_OK, or QUO_INVALID with a sentence in `why`

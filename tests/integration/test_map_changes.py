@@ -103,7 +103,7 @@ class ChangesUnderLoad(unittest.TestCase):
         good = (cluster.folder / "map.json").read_text()
         for text, why in ((good[:-2], "map.json: line 1: "),
                           (good.replace('"epoch": 1', '"epoch": 2').replace('"cas"', '"lww"'),
-                           "kind of bank cannot change while the cluster runs"),
+                           "kind of bank cannot change in a map file"),
                           (good.replace(f'"timeout_ms": {TIMEOUT_MS}', '"timeout_ms": 900'),
                            "epoch: must be above that of the map in force, 1")):
             (cluster.folder / "map.json").write_text(text)

@@ -106,7 +106,8 @@ static bool prefers_kept_map(const struct quo_map *kept, const struct quo_map *f
         return kept->epoch > file->epoch;
     if (kept->epoch <= file->epoch)
         return !may_be_successor_map(kept, file, why, why_size) ||
-               would_undo_command(kept, file, why, why_size);
+               would_undo_command(kept, file, why, why_size) ||
+               quo_map_check_fixed_settings(kept, file, why, why_size) != QUO_OK;
     if (may_be_successor_map(file, kept, reason, sizeof reason))
         return true;
     snprintf(reason, sizeof reason,
