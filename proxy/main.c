@@ -25,7 +25,7 @@
 #include "quorate/tls.h"
 
 #define WHY_MAX 1024u
-#define KEEP_MAP_S 5          /* between looks whether there is a newer map */
+#define CHORES_EVERY_S 2
 #define OTHER_DESCRIPTORS 64u /* of a loop, beside its clients, nodes and proxies */
 
 static struct quo_proxy_settings *const settings = &quo_proxy_settings;
@@ -201,16 +201,17 @@ static bool stop(const sigset_t *signals, int received)
     return quo_stopping_poll_until(signals, QUO_HTTP_DRAIN_MS, quo_workers_are_drained);
 }
 
-/* Meanwhile what has changed of the cluster map is kept. */
+/* Meanwhile the newest cluster map is saved, and freed memory goes back to the kernel. By itself,
+ * the C library returns only the top of a thread's heap, so each loop would keep its own peak. */
 static int await_signal(const sigset_t *signals)
 {
-    const struct timespec wait = {.tv_sec = KEEP_MAP_S};
+    const struct timespec wait = {.tv_sec = CHORES_EVERY_S};
     int received = 0;
 
     while (received <= 0) {
-        received = settings->state[0] != '\0' ? sigtimedwait(signals, NULL, &wait)
-                                              : sigwaitinfo(signals, NULL);
+        received = sigtimedwait(signals, NULL, &wait);
         quo_proxy_save_map();
+        (void)malloc_trim(0);
     }
     return received;
 }

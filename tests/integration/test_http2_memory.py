@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration plain
-"""Header fields take a byte to send over HTTP/2. A proxy with little memory outlives any number."""
+"""Header fields take a byte to send over HTTP/2. A proxy with little memory outlives any number,
+and gives back the memory of answers that nobody has read."""
 import base64
 import pathlib
 import re
@@ -9,7 +10,7 @@ import struct
 import unittest
 
 import http2
-from cluster import ClusterTest
+from cluster import ClusterTest, wait_until
 
 ROOM = 96 << 20
 CONTINUATION, STREAMS, FRAME_MAX = 0x9, 256, 16384
@@ -100,6 +101,32 @@ class OrderOfStreams(LittleMemoryTest):
         self.assertTrue(self.outlives(named))
         self.assertFalse(self.outlives(
             [*named, http2.headers(1, "PUT", "/v1/kv/default/k", http2.END_HEADERS)]))
+
+
+class FreedMemory(ClusterTest):
+    options = {"nodes": 1, "proxy_settings": "loops = 16;"}
+
+    def ask_for_photos_and_leave(self, visit):
+        """The small writes leave records in the loop's cache, between the answers."""
+        with http2.connect(self.cluster.proxies[0].http_port, 60) as s:
+            frames = http2.frames(s)
+            for first in range(1, 200, 20):
+                for stream in range(first, first + 18, 2):
+                    s.sendall(http2.headers(stream, "GET", self.target("photo", "level=eventual")))
+                s.sendall(http2.headers(first + 18, "PUT", f"/v1/kv/bank/{visit}-{first}",
+                                        http2.END_HEADERS)
+                          + http2.frame(http2.DATA, http2.END_STREAM, first + 18, bytes(2000)))
+                for _ in range(10):
+                    next(one for one in frames if one[0] == http2.HEADERS)
+            return self.cluster.proxies[0].memory()
+
+    def test_no_loop_keeps_its_peak(self):
+        proxy, visits = self.cluster.proxies[0], 4
+        self.client.put("photo", bytes(range(250)) * 4000)
+        before = proxy.memory()
+        peak = max(self.ask_for_photos_and_leave(visit) for visit in range(visits))
+        self.assertGreater(peak - before, 80 << 20)
+        wait_until(lambda: proxy.memory() - before < visits * (32 << 20), 10, "the memory is back")
 
 
 if __name__ == "__main__":
