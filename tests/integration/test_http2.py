@@ -9,10 +9,10 @@ import unittest
 from chance import drawn
 from client import target
 from cluster import ANSWER_SECONDS, BUSY_DISK, wait_until
-from http2 import DATA, END_HEADERS, END_STREAM, HEADERS
+from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, text
 from security.certificates import TlsTest
 from traffic.conversation import (DEFAULT_WINDOW, FIRST_WINDOW, FRAME_SIZE, PRIORITY, TABLE_SIZE,
-                                  WINDOW_MAX, Conversation)
+                                  WINDOW_MAX, Conversation, Stream, header_block)
 
 SIZES = 0, 1, 1000, 16384, DEFAULT_WINDOW, 200_000
 BUFFERS = 4096, 6000, 8192, 32768  # These decide which of the proxy's writes has to wait.
@@ -223,6 +223,47 @@ class Plain(TlsTest):
             stream = talk.request("GET", path_of(1))
             talk.finish()
             self.assert_whole(stream, 1)
+
+    def test_an_upload_that_expects_100_continue_gets_it_once(self):
+        expect = ("expect", "100-Continue")
+        for size, table_size in (1, 4096), (200_000, 4096), (1, 0), (None, 4096):
+            with self.subTest(size=size, table_size=table_size), self.converse() as talk:
+                talk.set((TABLE_SIZE, table_size))
+                length = [("content-length", str(size))] if size else []
+                stream = talk.request("PUT", self.target(self.prefix), expect, *length,
+                                      has_body=True)
+                talk.read_until(lambda: stream.continues)
+                talk.ping()
+                talk.send_body(stream, value_of(size or 1))
+                talk.finish()
+                self.assertEqual((stream.continues, stream.status), (1, 204))
+        with self.converse() as talk:
+            stream = talk.request("PUT", self.target(self.prefix), expect,
+                                  ("content-length", str(1 << 30)), has_body=True)
+            talk.read_until(lambda: stream.has_ended)
+            self.assertEqual((stream.continues, stream.status), (0, 413))
+
+    def test_trailers_are_ignored(self):
+        condition = ("if-none-match", "*")
+        self.client.put(self.prefix, b"old")
+        for headers, trailers, status in ([condition], [("x", "y")], 412), ([], [condition], 204):
+            with self.converse() as talk:
+                stream = talk.request("PUT", self.target(self.prefix), *headers, has_body=True)
+                talk.send_body(stream, b"new", trailers=trailers)
+                talk.finish()
+                self.assertEqual(stream.status, status)
+
+    def test_a_bad_value_from_the_header_table_is_not_stored(self):
+        """The library objects to such a value only when it enters the table."""
+        head = header_block([(":method", "PUT"), (":scheme", "http"), (":authority", "test"),
+                             (":path", self.target(self.prefix))])
+        with self.converse() as talk:
+            for field in b"\x40" + text("content-type") + text("a/b\r\nx: y"), b"\xbe":
+                number = 2 * len(talk.streams) + 1
+                stream = talk.streams[number] = Stream(number, DEFAULT_WINDOW, DEFAULT_WINDOW)
+                talk.send(HEADERS, END_HEADERS | END_STREAM, number, head + field)
+                talk.read_until(lambda: not stream.is_open)
+                self.assertEqual(stream.status, 400)
 
     def test_odd_requests_stop_nobody(self):
         get = [(":method", "GET"), (":scheme", "http")]

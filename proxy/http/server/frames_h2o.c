@@ -90,6 +90,9 @@ static ssize_t decode_frame(h2o_http2_conn_t *conn, const uint8_t *bytes, size_t
             return (ssize_t)(H2O_HTTP2_FRAME_HEADER_SIZE + frame.length);
         if (frame.type == H2O_HTTP2_FRAME_TYPE_SETTINGS)
             prepare_for_settings(conn, &frame);
+        if (frame.type == H2O_HTTP2_FRAME_TYPE_HEADERS)
+            quo_http2_note_trailers(connection->http,
+                                    h2o_http2_conn_get_stream(conn, frame.stream_id));
     }
     conn->num_streams.pull.open -= hidden;
     taken = connection->library_decode(conn, bytes, len, err);

@@ -63,3 +63,20 @@ void quo_http2_limit_hpack_table(h2o_http2_conn_t *conn, uint32_t size)
             quo_http2_obey_hpack_table_size(&kh_val(streams, i)->req);
     }
 }
+
+void quo_http2_send_continue(h2o_http2_conn_t *conn, uint32_t stream_id)
+{
+    /* This names :status by its place in the static table, and leaves the dynamic one alone. */
+    static const uint8_t fields[] = {NO_TABLE, 0x08, 3, '1', '0', '0'};
+    struct quo_connection *connection = quo_connection_of_socket(conn->sock);
+    const size_t skipped = connection->owes_table_size ? 0 : 1, len = sizeof fields - skipped;
+    h2o_buffer_t **out = &conn->_write.buf;
+    uint8_t *to = (uint8_t *)h2o_buffer_reserve(out, H2O_HTTP2_FRAME_HEADER_SIZE + len).base;
+
+    connection->owes_table_size = false;
+    to = h2o_http2_encode_frame_header(to, len, H2O_HTTP2_FRAME_TYPE_HEADERS,
+                                       H2O_HTTP2_FRAME_FLAG_END_HEADERS, (int32_t)stream_id);
+    memcpy(to, fields + skipped, len);
+    (*out)->size += H2O_HTTP2_FRAME_HEADER_SIZE + len;
+    h2o_http2_conn_request_write(conn);
+}

@@ -58,6 +58,7 @@ class Stream:
         self.window = window  # The proxy may send so many bytes.
         self.allowed = allowed  # We may send so many.
         self.has_ended = self.was_cancelled = False
+        self.continues = 0  # The proxy has sent 100 Continue so many times.
         self.error = None  # The proxy has reset the stream with this code.
 
     @property
@@ -175,7 +176,10 @@ class Conversation:
             stream.body += payload
         elif kind == HEADERS:
             assert flags & END_HEADERS and stream.fields is None
-            stream.fields = self.decoder.decode(payload)
+            if (fields := self.decoder.decode(payload)) == {":status": "100"}:
+                stream.continues += 1
+            else:
+                stream.fields = fields
         elif kind == SETTINGS:
             self._on_settings(flags, payload)
         elif kind == WINDOW_UPDATE:
