@@ -34,6 +34,7 @@ static const struct op ops[] = {
     {"entry", "GET", "/v1/timelines/", "/entries/", ID},
     {"elements", "GET", "/v1/sets/", "", NOTHING},
     {"counter", "GET", "/v1/counters/", "", NOTHING},
+    {"delete-entry", "DELETE", "/v1/timelines/", "/entries/", ID},
     {"delete-timeline", "DELETE", "/v1/timelines/", "", NOTHING},
     {"delete-set", "DELETE", "/v1/sets/", "", NOTHING},
     {"delete-counter", "DELETE", "/v1/counters/", "", NOTHING},
@@ -135,8 +136,8 @@ static bool find_op(const struct quo_batch_object *object, const struct op **ret
     return REFUSE(
         problem, "%s",
         "op must be one of get, put, delete, check, patch, add, append, add-elements, "
-        "remove-elements, entries, entry, elements, counter, delete-timeline, delete-set, "
-        "delete-counter");
+        "remove-elements, entries, entry, elements, counter, delete-entry, delete-timeline, "
+        "delete-set, delete-counter");
 }
 
 static bool check_members(const struct quo_batch_object *object, const struct op *op,
