@@ -18,6 +18,7 @@ from terminal.formats import printable
 
 URL = "http://127.0.0.1:8080"
 TIMEOUT = 30.0
+HEADERS_MAX = 1 << 20  # bytes
 CONNECT_SECONDS = 3.0  # after this time the next proxy is tried, if there is one
 # Remedies for a rejected certificate, by OpenSSL's error number.
 CLOCK = "check the clock of this machine; if it is right, renew the certificate"
@@ -129,7 +130,9 @@ def urls_of(args: argparse.Namespace) -> List[str]:
 def _read_lines(path: str) -> List[str]:
     """Reads a file of headers as editors save it, and drops blank lines and comments."""
     with open(path, "rb") as file:
-        data = file.read()
+        data = file.read(HEADERS_MAX + 1)
+    if len(data) > HEADERS_MAX:
+        raise Misuse(f"{printable(path)} is far too long for a file of headers; is it another one?")
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         text = data.decode("utf-16", errors="replace")
     else:

@@ -12,6 +12,11 @@ from cluster.plans import PLANS, begin_plan, follow_plan
 CONNECT_SECONDS = 15
 
 
+def is_number(text: str) -> bool:
+    """Python refuses to convert thousands of digits."""
+    return text.isdecimal() and len(text) <= 20
+
+
 def register(subparsers) -> None:
     replace = _parser(subparsers, "replace", run_replace, "replace a node with a new one",
                       "Start the new node first, with an empty data directory. The data is copied "
@@ -84,7 +89,7 @@ def _node(text: str) -> Dict[str, Any]:
     name, equals, rest = text.partition("=")
     address, comma, zone = rest.partition(",zone=")
     host, colon, port = address.rpartition(":")
-    if not name or not equals or not host or not colon or not port.isdecimal() or \
+    if not name or not equals or not host or not colon or not is_number(port) or \
             (comma and not zone):
         raise Misuse(f"{text} is not of the form NAME=HOST:PORT or NAME=HOST:PORT,zone=ZONE")
     node = {"name": name, "host": host.strip("[]"), "port": int(port)}
@@ -216,7 +221,7 @@ def _once(names: List[str]) -> List[str]:
 
 def _weight(text: str) -> Tuple[str, int]:
     name, _, weight = text.partition("=")
-    if not name or not weight.isdecimal() or int(weight) == 0:
+    if not name or not is_number(weight) or int(weight) == 0:
         raise Misuse(f"{text} is not of the form NAME=WEIGHT, with a weight of at least 1")
     return name, int(weight)
 
@@ -248,7 +253,7 @@ def run_zones(client: Client, args: argparse.Namespace) -> int:
 
 
 def run_replicas(client: Client, args: argparse.Namespace) -> int:
-    if not args.number.isdecimal() or int(args.number) == 0:
+    if not is_number(args.number) or int(args.number) == 0:
         raise Misuse(f"{args.number} is not a number of replicas from 1 to 7")
     number = int(args.number)
     spec, what = {"replicas": number}, f"namespaces can have up to {number} replicas"
@@ -316,7 +321,7 @@ def _carry_out(client: Client, args: argparse.Namespace, spec: Dict[str, Any], w
 
 
 def run_cancel(client: Client, args: argparse.Namespace) -> int:
-    if not args.id.isdecimal():
+    if not is_number(args.id):
         raise Misuse(f"{args.id} is not a plan number")
     try:
         client.send("POST", f"{PLANS}/{args.id}:cancel").require("state")

@@ -8,7 +8,7 @@ import time
 from http.client import HTTPException
 from typing import Any, Dict, List
 
-from cluster.client import Client, Failure, NoProxy, Refused, printable
+from cluster.client import Client, Failure, Misuse, NoProxy, Refused, printable
 from cluster.plans import describe_plan
 from cluster.stopping import check_names, may_stop
 from terminal.formats import duration, size, table
@@ -25,7 +25,8 @@ def register(subparsers) -> None:
                     "0 if it is healthy, 1 if not.")
     parser.add_argument("--may-stop", nargs="?", const="", metavar="NAME",
                         help="only say whether one node or proxy, or the one with this name, may "
-                             "be stopped now; exit status: 0 if so, 1 if not")
+                             "be stopped now; exit status: 0 if so, 1 if not or if none has "
+                             "that name")
     parser.add_argument("--accept-slow", action="append", default=[], metavar="NAME",
                         help="with --may-stop: rely on this node or proxy although it is slow, at "
                              "the risk that requests time out; may be repeated")
@@ -68,7 +69,7 @@ def _await_status(client: Client, args: argparse.Namespace) -> Dict[str, Any]:
 
 def run(client: Client, args: argparse.Namespace) -> int:
     if args.accept_slow and args.may_stop is None:
-        raise Failure("--accept-slow needs --may-stop")
+        raise Misuse("--accept-slow needs --may-stop")
     cluster = _await_status(client, args)
     is_fine = _is_fine(cluster, args)
     if args.json:

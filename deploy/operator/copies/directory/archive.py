@@ -33,6 +33,7 @@ from copies.directory.reserve import LOWER_KEEP, Reserve
 from terminal.progress import warn
 
 MANIFEST = "manifest.json"
+MANIFEST_MAX = 64 << 20  # bytes
 NOT_FETCHED = "not-fetched"  # In a download, this file says why the manifest has not arrived.
 FORMAT = "quorate-backup-1"
 INCREMENT = "quorate-increment-1"  # older releases must not take it for a full backup
@@ -235,8 +236,9 @@ class Archive:
 
     @staticmethod
     def _read_manifest(path: pathlib.Path) -> Document:
-        with reading(path) as file, contextlib.suppress(ValueError, TypeError, KeyError):
-            manifest: Document = json.loads(file.read().decode())
+        with reading(path) as file, \
+                contextlib.suppress(ValueError, TypeError, KeyError, RecursionError):
+            manifest: Document = json.loads(file.read(MANIFEST_MAX).decode())
             if manifest["format"] not in (FORMAT, INCREMENT, PARTIAL):
                 raise (Unreadable if is_intact(manifest) else Damaged)(
                     f"{path} has format {manifest['format']}, which this program does not "
