@@ -122,6 +122,8 @@ class Destination(unittest.TestCase):
         self.back_up()
         self.assertRegex(self.quorate("restore", THERE, status=1),
                          f"(?s)several clusters.*{THERE}/{first.parts[-3]}, up to")
+        for option in "--replace", "--before=2999-01-01T00:00Z":
+            self.assertIn("(of this cluster)", self.quorate("restore", THERE, option, status=1))
 
     def test_damage_is_found_there_and_never_sent(self) -> None:
         self.back_up()

@@ -74,7 +74,7 @@ class Import(unittest.TestCase):
         said = run.stderr.decode()
         self.assertEqual(run.returncode, status, said)
         self.assertNotIn("internal error", said)
-        return said if status else run.stdout.decode()
+        return said if status in (1, 2) else run.stdout.decode()
 
     def export(self, namespace):
         return run_command(self.cluster.proxies[0], "export", namespace, status=0,
@@ -123,7 +123,7 @@ class Import(unittest.TestCase):
         for data, said in ((b"\x1f\x8b\x08\0data", "gunzip"), (b"$ion_1_0 {Item:{}}", "Amazon Ion"),
                            (b'{"Metadata":{},"Keys":{}}', "full export"),
                            (b'{"a":' * 9999 + b"\n", "line 1: "),
-                           (b'{"Rows":"' + b"x" * (97 << 20), "longer than any write"),
+                           (b'{"op":"put","key":"' + b"x" * (97 << 20), "longer than any write"),
                            (b'{"Item":{"a":{"S":"x"},"b":{"S":"%s"}}}' % (b"x" * (16 << 20)),
                             "the most that any namespace takes")):
             self.assertIn(said, self.take(data, status=1, options=["--check", "--key-column", "a"]))
@@ -165,8 +165,9 @@ class Import(unittest.TestCase):
         for data, namespace, said in (
                 (books.replace(b"-7", b"-8"), "bank", "line 2: 1 was written before, with other"),
                 (books, "default", "default is of kind mixed"),
-                (head + b"".join(b"3,a%d,1\n" % i for i in range(17)), "bank",
-                 "line 18: booking 3 has more than 16 keys"),
+                (head + b"".join(b"3,a%d,1\n" % i for i in range(101)), "bank",
+                 "line 102: booking 3 has more than 100 keys"),
+                (books + b"4.10294E+11,rent,1\n", "bank", "line 6: 4.10294E+11 in the column book"),
                 (books + b"1,rent,1\n", "bank", "line 6: booking 1 has ended in line 4 already"),
                 (books + b"3,rent,1.5\n", "bank", "line 6: '1.5' is not a whole number"),
                 (books + b",rent,1\n", "bank", "line 6: there is nothing in the column booking")):
@@ -174,6 +175,67 @@ class Import(unittest.TestCase):
             self.assertIn(said, told)
             self.assertIn("What to do", told)
         self.assertEqual(balances(), [b"-6", b"7"])
+
+    def test_markers(self):
+        def book(rows, status=0, markers=("--markers", "paid/")):
+            return self.take(f"booking,account,amount\n{rows}".encode(), "bank", status, options=[
+                "--key-column=account", "--add=amount", "--together=booking", *markers])
+
+        long = "".join(f"m2,marked-{number},1\n" for number in range(99))
+        self.client.put("paid/m3", b"by an application", namespace="bank")
+        book("m4,marked-0,1000\n", markers=())
+        day = f"m1,marked-0,10\nm1,marked-1,-10\n{long}m3,marked-0,100\n"
+        self.assertIn("markers exist: 1 booking.", book(day))
+        self.assertIn("markers exist: 1 booking.", book("m1,marked-1,-10\nm1,marked-0,10\n"))
+        self.assertRegex(book(day + "m4,marked-0,1000\n", 3),
+                         "exist: 3 bookings.\n.*without markers has written them: 1 booking")
+        for rows, said in (("m1,marked-0,11\n", "line 2: m1 was written before, with other rows"),
+                           (long + "m2,x,1\n", "more than 99 keys"),
+                           ("m5,paid/x,1\n", "could be taken for a marker"),
+                           (4092 * "m" + ",x,1\n", "marker would be longer")):
+            self.assertIn(said, book(rows, 1))
+        self.assertIn("or with --markers", book(long, 1, markers=()))
+        self.assertEqual(self.client.get("marked-0", namespace="bank").body, b"1011")
+
+    def test_amounts_with_decimals(self):
+        for cell, options, status, said in (
+                ("-0.29", "--scale 2", 0, "add -29 "), ("7", "--scale 3", 0, "add 7000 "),
+                ("+12.500", "--scale 2 --decimal .", 0, "add 1250 "),
+                ("1234,5", "--scale 2 --decimal ,", 0, "add 123450 "),
+                ("92233720368547758.07", "--scale 2", 0, f"add {2 ** 63 - 1} "),
+                ("92233720368547758.08", "--scale 2", 1, "64 bits"), ("12.00", "", 1, "--scale 2"),
+                ("0.005", "--scale 2", 1, "more decimals"), ("1.230", "--scale 2", 1, "--decimal"),
+                ("1,5", "--scale 2", 1, "--decimal ,"), (5000 * "9", "", 1, "19 digits"),
+                ("1.234,50", "--scale 2 --decimal ,", 1, "separators of thousands")):
+            self.assertIn(said, self.take(f"account;amount\ntill;{cell}\n".encode(), "bank", status,
+                                          options=f"--check --add amount {options}".split()))
+
+    def test_plain_documents(self):
+        first, second = b'{"count":1,"id":"p1","op":"put"}', b'{ "id": 17.0, "price": 19.90 }'
+        for number, data in enumerate((first + b"\r" + second, b"[%s,\n%s]" % (first, second))):
+            self.take(data, options=["--key-column=id", f"--prefix=plain-{number}"])
+            self.assertEqual([self.client.get(f"plain-{number}{key}").body
+                              for key in ("p1", "17.0")], [first, second])
+        for data, said in ((b'{"id":null}', "record 2: it has no text or number in id"),
+                           (b'{"id":1,"a":NaN}', "record 2: it is no valid"), (first, "same key")):
+            self.assertIn(said, self.take(first + data, status=1, options=["--key-column=id"]))
+        self.assertIn("--key-column", self.take(second + b"\n", status=1))
+
+    def test_an_export_gives_back_what_went_in(self):
+        """One entry has an id that its client has chosen."""
+        def export():
+            return [re.sub(rb'"[0-9a-f]{16}-', b'"', one)
+                    for one in self.export("social").splitlines() if b'"whole"' in one]
+
+        self.take(b"\n".join([line("add", "whole", by=21), line("append", "whole", value="new"),
+                              line("append", "whole", value="old", id="0100" + 28 * "1")]),
+                  "social")
+        before, file = export(), self.export("social")
+        self.assertEqual(len(before), 3)
+        for damage in ([], [line("add", "whole", by=5)],
+                       [line(f"delete-{kind}", "whole") for kind in ("counter", "timeline")]):
+            self.take(b"\n".join([*damage, file]), "social")
+            self.assertEqual(export(), before)
 
     def test_a_booking_with_other_rows_counts_once(self):
         """With more keys or fewer, and also if an earlier release has imported it: that sent the
@@ -208,13 +270,23 @@ class Import(unittest.TestCase):
             self.assertIn("again: 1 booking ", book(f"same-{accounts}", accounts))
             self.assertEqual(self.client.get(f"same-{accounts}-a", namespace="bank").body, b"5")
         # Only an atomic batch is remembered for a day, so a booking of one key has to be one.
+        changes = "/v1/changes/bank?prefix=deposit&since="
+        position = self.client.request("GET", f"{changes}now").json["position"]
         book("deposit", "a")
         key = hashlib.sha256(b'["together","deposit"]').hexdigest()[:32]
         rows = [line("add", f"deposit-{account}", ns="bank", by=5) for account in "ab"]
         self.assertIn(b"took effect", self.client.request(
             "POST", "/v1/batch?atomic=1", b"\n".join(rows),
             {"Content-Type": "application/x-ndjson", "Idempotency-Key": key}).body)
-        self.assertNotIn(b"\\u0000", self.export("bank"))
+        self.assertNotIn(b"%00", self.client.request("GET", f"{changes}{position}").body)
+        # Release 0.8.0 gave such a booking a second key.
+        rows = [line("add", "old-a", ns="bank", by=5),
+                line("check", "old-a\0", ns="bank", **{"if-none-match": "*"})]
+        self.client.request("POST", "/v1/batch?atomic=1", b"\n".join(rows), {
+            "Content-Type": "application/x-ndjson",
+            "Idempotency-Key": hashlib.sha256(b'["together","old"]').hexdigest()[:32]})
+        self.assertIn("again: 1 booking ", book("old", "a"))
+        self.assertEqual(self.client.get("old-a", namespace="bank").body, b"5")
 
     def test_the_check_and_the_cluster_agree(self):
         """On each member with many values, right and wrong, in each operation and kind."""
@@ -230,11 +302,12 @@ class Import(unittest.TestCase):
             "content-type": ["a\nb"], "if-match": [tag, "*", f"W/{tag}, {tag}", tag[1:-1], ""],
             "if-none-match": ["*", tag], "idempotency-key": ['a "b"', "", 256 * "a", "\u00fc"],
             "key": [1025 * "k", 4097 * "k"], "key-base64": ["YQ=="], "colour": ["red"],
-            "keep": [0, "5", 10000, 10001, -1, False, 1.5], "before": [32 * "1", 64 * "a", "x", 1]}
+            "keep": [0, "5", 10000, 10001, -1, False, 1.5], "before": [32 * "1", 64 * "a", "x", 1],
+            "id": ["0100" + 28 * "1", "x"]}
         bases = {"put": {"value": "1"}, "delete": {}, "add": {"by": 1}, "append": {"value": "1"},
                  "patch": {"value": "{}", "content-type": "application/merge-patch+json"},
                  "add-elements": {"elements": ["a"]}, "delete-timeline": {}, "delete-set": {},
-                 "delete-counter": {}}
+                 "delete-counter": {}, "delete-entry": {"id": "0100" + 28 * "1"}}
         lines = [{"op": op, "key": op, **base, name: value} for op, base in bases.items()
                  for name in values for value in values[name]] + [{"op": "add", "key": "add"}]
         namespaces = self.client.request("GET", "/v1/namespaces").json["namespaces"]
@@ -250,7 +323,8 @@ class Import(unittest.TestCase):
         verdicts = run.stdout.splitlines()
         for (one, _), answer, said in zip(cases, answers[:-1], verdicts, strict=True):
             problem = json.loads(answer).get("problem", {})
-            is_valid = not re.search("/(bad-|kind-|key-too|patch-type)", problem.get("type", ""))
+            is_valid = not re.search("/(bad-|kind-|key-too|patch-type|not-found)",
+                                     problem.get("type", ""))
             if is_valid != (said == "valid"):
                 differing.append((str(one)[:150], problem.get("detail"), said))
         self.assertFalse(differing, "\n".join(map(str, differing)))
@@ -284,6 +358,8 @@ class Import(unittest.TestCase):
             (b"PK\3\4", "is a workbook"),
             (GOOD[:-9], "line 1: the file ends in the middle"),
             (b"a;b;c\n", "line 1: it is not JSON"),
+            (GOOD + b"\r" + GOOD + b"\r", "end with CR alone"),
+            (b'{"op":"add","key":"a","by":%s}\n' % (5000 * b"9"), "thousands of digits"),
             (b'{"op":"get","key":"a"}\n', "a write was expected"),
             (b'{"op":"put"}\n', "it has no key"),
             (line("put", "x", value=5), '"value" is not a string'),

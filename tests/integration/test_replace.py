@@ -143,7 +143,8 @@ class Operator(ClusterTest):
         page = (ROOT / "deploy/docs/backup.md").read_text().partition("## Going back before")[2]
         go_back, book_again, *_ = re.findall(r"(?s)```sh\n(.*?)```", page)
         (self.folder / "day.csv").write_text("booking;account;amount\n1;till;9\n2;till;-2\n2;b;2\n")
-        book = "quorate import bank --key-column account --add amount --together booking day.csv"
+        book = "quorate import bank --key-column account --add amount --together booking " \
+            "--markers paid/ day.csv"
         self.type("bank.py open vault; bank.py open ada; bank.py pay vault ada 100\n"
                   "quorate backup backups --keep 14d")
         before = self.quorate("export", "bank").splitlines()
@@ -153,10 +154,9 @@ class Operator(ClusterTest):
         moment = self.quorate("verify", self.folder / "backups", "--list").split("\n")[3].split()[2]
         self.type(re.sub(r"--before \S+", f"--before {moment} --yes", go_back) + "bank.py audit")
         self.assertCountEqual(self.quorate("export", "bank").splitlines(), before)
-        self.assertIn("Only replayed, and not written again: 2 bookings", self.type(book))
-        self.quorate("get", "bank/till", status=1)
-        self.assertNotIn("replayed", self.type(book_again))
-        self.assertEqual(self.quorate("get", "bank/till"), "7")
+        for is_again in False, True:
+            self.assertEqual("markers exist: 2 bookings" in self.type(book_again), is_again)
+            self.assertEqual(self.quorate("get", "bank/till"), "7")
 
     def test_nothing_changes_without_consent_beside_a_client_or_after_damage(self) -> None:
         for key in "changed", "deleted":
@@ -197,6 +197,24 @@ class Operator(ClusterTest):
             b"y\n", f"--url=http://127.0.0.1:{relay.http_port}",
             meanwhile=lambda: self.client.put("added", b"meanwhile")))
         self.assertEqual(to_lose, [])
+
+    def test_a_quota_stops_it_before_the_first_delete_or_not_at_all(self) -> None:
+        self.quorate("namespace", "add", "shop", "--kind=cas")
+        self.quorate("put", "shop/cart", "small")
+        self.quorate("backup", self.saved, "--namespace=shop")
+        self.quorate("put", "shop/order", 20_000 * "x")
+        self.quorate("put", "shop/cart", 20_000 * "x")
+        for quota, status, keys in ("15KB", 1, 2), ("30KB", 0, 1):
+            self.quorate("namespace", "set", "shop", "--bytes-max", quota)
+            said = self.quorate("restore", self.saved, "--replace", "--yes", status=status)
+            self.assertEqual("nothing was replaced" in said, bool(status))
+            self.assertEqual(self.quorate("ls", "shop/").count("/"), keys)
+        self.quorate("namespace", "remove", "--yes", "shop")
+
+    def test_a_backup_that_is_not_of_one_moment_is_taken_with_a_warning(self) -> None:
+        self.quorate("backup", self.saved, "--namespace=bank", "--no-snapshot")
+        self.assertRegex(self.quorate("restore", self.saved, "--replace", "--yes"),
+                         "(?s)not of one moment.*restored .*not of one moment.*check the books")
 
     def test_settings_change_only_after_the_question(self) -> None:
         self.quorate("put", "cache/long", 200 * "x")

@@ -1,6 +1,7 @@
 """Lists, chooses and changes namespaces, and names the command that adds one."""
 import argparse
 import contextlib
+import re
 import shlex
 import time
 import urllib.parse
@@ -84,3 +85,10 @@ def carry_out(client: Client, plan: Any) -> Any:
         time.sleep(0.1)
     time.sleep(KNOWN_SECONDS)
     return done
+
+
+def read_sizes(client: Client) -> Dict[str, int]:
+    """Returns the bytes that count against each namespace's quota, where they are known."""
+    metrics = client.open("GET", "/metrics").read().decode(errors="replace")
+    return {name: int(count) for name, count in
+            re.findall(r'(?m)^quo_namespace_bytes{namespace="(.+)"} ([0-9]+)$', metrics)}

@@ -17,7 +17,7 @@ from copies.backup.taking import tell, warn_of_clocks
 from copies.directory.archive import Damaged
 from copies.directory.files import explain
 from copies.restore.settings import tell_settings
-from copies.restore.verdict import Evidence, Finding, conclude
+from copies.restore.verdict import KEYS_STAY_BEHIND, Evidence, Finding, conclude, judge_entries
 from mirror import second_cluster
 from mirror.folder import MirrorFolder, check_target
 from mirror.ledger import State
@@ -43,7 +43,8 @@ def register(subparsers) -> None:
         "mirror", help="keep a second cluster equal to this one",
         description="Copies this cluster into another one, and then its changes, until it is "
                     "stopped. Prints how far the copy is behind. Exit status: 0 if --once or "
-                    "--finish is done for all namespaces, 3 if some could not be checked, else 1.")
+                    "--finish is done for all namespaces, 3 if some are incomplete or could not "
+                    "be checked, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="for its state; it needs room for a full backup")
     second_cluster.add_options(parser, is_required=True)
@@ -111,7 +112,7 @@ class Mirror:
         failures = [trouble.failure for trouble in rounds.troubles.values()]
         self.is_stuck = bool(failures) and not names and (not rounds.has_copied() or all(
             isinstance(failure, (*LASTING, HeldUp)) for failure in failures))
-        return {**dict.fromkeys(names, (Finding.RIGHT, "")),
+        return {**judge_entries(rounds.written),
                 **dict.fromkeys(rounds.troubles, (Finding.WRONG, ""))}
 
     def tell_troubles(self, rounds: Rounds) -> None:
@@ -166,7 +167,7 @@ class Mirror:
         whole = {name: state.whole for name, state in states.items()
                  if state.whole and not state.pending and name not in rounds.troubles}
         evidence = {name: (Finding.WRONG, "") if name not in whole else
-                    (Finding.RIGHT, "") if state.is_known else
+                    judge_entries([whole[name]])[name] if state.is_known else
                     (Finding.NOT_CHECKED, "release 0.2.0 kept no record of the copy")
                     for name, state in states.items()}
         if (status := conclude(states, evidence)) == 1 and not self.args.force:
@@ -180,11 +181,14 @@ class Mirror:
             by_moment.setdefault(entry["contains_writes_before"], []).append(name)
         parts = [self.describe(names) for _, names in sorted(by_moment.items(), reverse=True)]
         print("; ".join([f"The mirror is finished{tell_wrong(evidence)}", *parts]) + ". " + (
-            "It is not a point-in-time copy." if status == 1 else "That is not checked." if status
+            "It is not a point-in-time copy." if status == 1 else "That is not checked."
+            if any(finding == Finding.NOT_CHECKED for finding, _ in evidence.values())
             else "Each part is a point-in-time copy, of its own moment." if len(parts) > 1 else
             "It is a point-in-time copy."))
         for name in sorted(whole.keys() & rounds.second.namespaces.keys()):
             tell_settings(rounds.second.client, rounds.second.namespaces[name], whole[name])
+        if any(entry["kind"] == "cas" for entry in whole.values()):
+            print(KEYS_STAY_BEHIND)
         return status
 
     def follow(self) -> int:

@@ -7,7 +7,7 @@ import sys
 from typing import Any, Callable, Dict, Tuple
 
 from cluster.client import Client, Failure, Misuse, add_options, printable
-from cluster.namespaces import FIXED, LEVELS, carry_out, option_of
+from cluster.namespaces import FIXED, LEVELS, carry_out, option_of, read_sizes
 from cluster.plans import PLANS, follow_plan
 from terminal.formats import duration, size, table
 
@@ -116,13 +116,12 @@ def _with_unit(units: Dict[str, int], examples: str) -> Callable[[str], int]:
 def run_list(client: Client, _: argparse.Namespace) -> int:
     rows = [["namespace", "kind", "replicas", "rs", "ws", "read", "write", "weight", "ttl",
              "space", "quota"]]
-    metrics = client.open("GET", "/metrics").read().decode(errors="replace")
-    used = dict(re.findall(r'(?m)^quo_namespace_bytes{namespace="(.+)"} ([0-9]+)$', metrics))
+    used = read_sizes(client)
     for one in _namespaces(client):
         rows.append([printable(str(one[member]))
                      for member in ("name", "kind", "n", "rs", "ws", "read", "write", "weight")])
         rows[-1] += [duration(one["ttl"]) if one.get("ttl") else "none",
-                     size(int(used[one["name"]])) if one["name"] in used else "unknown",
+                     size(used[one["name"]]) if one["name"] in used else "unknown",
                      size(one["bytes_max"]) if one.get("bytes_max") else "none"]
     print("\n".join(table(rows)))
     return 0

@@ -66,8 +66,8 @@ def register(subparsers) -> None:
 
 def read_blocks(connections: Connections, namespace: Document, snapshot: Document,
                 progress: Progress) -> Iterator[bytes]:
-    return counted(Reader(connections, namespace, snapshot.get("id")).pieces(progress.reach),
-                   progress)
+    reader = Reader(connections, namespace, snapshot.get("id"), overflowed=set())
+    return counted(reader.pieces(progress.reach), progress)
 
 
 def compare(source: Connections, copies: List[Copy], noun: str,

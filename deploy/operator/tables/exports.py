@@ -1,10 +1,12 @@
-"""Reads what etcd, Consul and DynamoDB export as JSON, and turns each record into a write.
+"""Reads what etcd, Consul and DynamoDB export as JSON, or plain documents, and turns each record
+into a write.
 
 An export is incomplete if it announces more pages or records than it has, or if etcd has left out
 all values. etcd's leases and Consul's flags are left out, with a warning.
 """
 import decimal
 import io
+import json
 import re
 from base64 import b64decode
 from typing import IO, Any, Dict, Iterator, Optional
@@ -12,19 +14,21 @@ from typing import IO, Any, Dict, Iterator, Optional
 from cluster.client import Failure, Misuse, printable
 from cluster.wire import Document, dump, text_or_base64
 from tables.charset import find_encoding
-from tables.lines import Item, body_of, key_of
+from tables.lines import WRITES, Item, body_of, key_of
 from tables.rules import KEY_MAX
 from tables.stream import JsonStream
 from tables.table import NUMBER, Content, Options, advise_on_joined_key
 from terminal.progress import quantity, warn
 
+PLAIN = "JSON documents"
 BEGINNINGS = {
     "etcd": r'\{\s*"(header|kvs|count)"\s*:',
     "Consul": r'\[\s*(\]|\{\s*"(key|flags|value|Key|LockIndex|CreateIndex)"\s*:)',
     "DynamoDB": r'\{\s*"(Items?|Count|ScannedCount|ConsumedCapacity|LastEvaluatedKey|NextToken|'
                 r'Metadata|Keys)"\s*:'}
 COMMANDS = {"etcd": 'etcdctl get "" --prefix -w json', "Consul": "consul kv export",
-            "DynamoDB": "aws dynamodb scan --table-name TABLE --output json"}
+            "DynamoDB": "aws dynamodb scan --table-name TABLE --output json",
+            PLAIN: "a JSON object for each record"}
 MORE = ("more", "LastEvaluatedKey", "NextToken")  # these say that another page follows
 # Quorate has no place for these members of a record.
 LOSSES = {"lease": "leases are not imported, so their keys do not expire with them",
@@ -32,10 +36,21 @@ LOSSES = {"lease": "leases are not imported, so their keys do not expire with th
           "flags": "flags are not imported"}
 
 
-def find_store(begin: str) -> Optional[str]:
-    """Returns the store whose exports begin with this text. Only a batch line has an op."""
-    return next((store for store, pattern in BEGINNINGS.items() if re.match(rf"\s*{pattern}", begin)
-                 and not re.search(r'"op"\s*:\s*"', begin)), None)
+def find_store(begin: str, has_key_columns: bool = False) -> Optional[str]:
+    """Returns the store whose exports begin with this text. Only a batch line has a write as its
+    op, and neither etcd nor Consul needs columns for its keys."""
+    if re.search(rf'"op"\s*:\s*"({"|".join(WRITES)}|export-failed)"', begin) and \
+            (not has_key_columns or re.search(r'"(ns|key|key-base64)"\s*:|export-failed', begin)):
+        return None
+    store = next((store for store, pattern in BEGINNINGS.items()
+                  if re.match(rf"\s*{pattern}", begin)), None)
+    is_plain = has_key_columns and store != "DynamoDB" and re.match(r"\s*(\[\s*)?\{", begin)
+    return PLAIN if is_plain else store
+
+
+def refuse_constant(name: str) -> None:
+    """Python takes NaN and Infinity, which are not JSON."""
+    raise ValueError(name)
 
 
 def convert_attribute(attribute: Document) -> str:
@@ -61,7 +76,7 @@ class Export:
         allowed = Options(encoding=options.encoding, prefix=options.prefix,
                           all_rows=options.all_rows, is_consul=options.is_consul,
                           key_separator=options.key_separator,
-                          key_columns=options.key_columns if store == "DynamoDB" else ())
+                          key_columns=options.key_columns if store in ("DynamoDB", PLAIN) else ())
         if options != allowed:
             raise Misuse(f"{where} is an export of {store}, but one of the options is only for "
                          "tables\n  What to do: leave it out.")
@@ -83,6 +98,10 @@ class Export:
         self._source.seek(self._start)
         stream, self._announced = JsonStream(self._source, self.where), 0
         while stream.peek():
+            if self.store == PLAIN:
+                values = stream.elements() if stream.peek() == "[" else [stream.value()]
+                yield from (stream.last_text for _ in values)
+                continue
             if self.store == "Consul":
                 yield from stream.elements()
                 continue
@@ -107,18 +126,19 @@ class Export:
         self._has_more |= bool(value) and name in MORE
         if name == "Count" and isinstance(value, int):
             self._announced += value
-        elif name == "count" and str(value).isdecimal():
+        elif name == "count" and re.fullmatch("[0-9]{1,19}", str(value)):
             self._announced = max(self._announced, int(value))
 
     def items(self) -> Iterator[Item]:
         for number, record in enumerate(self._records(), 1):
             try:
                 item = self._document(number, record) if self.store == "DynamoDB" else \
-                    self._pair(record)
+                    self._plain(number, record) if self.store == PLAIN else self._pair(record)
                 item.line, item.size = number, len(body_of(item))
             except (ArithmeticError, AttributeError, KeyError, RecursionError, TypeError,
                     ValueError):
-                raise self._wrong(number, f"it is not as {self.store} exports its data",
+                raise self._wrong(number, "it is no valid JSON object" if self.store == PLAIN else
+                                  f"it is not as {self.store} exports its data",
                                   f"use {COMMANDS[self.store]}") from None
             if not 0 < len(key_of(item)) <= KEY_MAX:
                 raise self._wrong(number, f"its key is empty, or longer than {KEY_MAX} bytes",
@@ -157,6 +177,22 @@ class Export:
             parts += record[name].values()
         return self._put(self.options.key_separator.join(parts).encode(),
                          {"content-type": "application/json", "value": value})
+
+    def _plain(self, number: int, text: str) -> Item:
+        """The document keeps its text, and so its numbers keep their digits."""
+        record = json.loads(text, parse_int=str, parse_float=str, parse_constant=refuse_constant)
+        parts = []
+        for name in self.options.key_columns:
+            part = record.get(name)
+            if isinstance(part, dict) and part.keys() == {"$oid"}:  # MongoDB exports its ids so.
+                part = part["$oid"]
+            if not (part and isinstance(part, str)):
+                raise self._wrong(number, f"it has no text or number in {printable(name)}",
+                                  "name the member with the keys with --key-column; there are: "
+                                  + printable(", ".join(record)[:500]))
+            parts.append(part)
+        return self._put(self.options.key_separator.join(parts).encode(),
+                         {"content-type": "application/json", "value": text})
 
     def _check_whole(self, records: int, largest: Item) -> None:
         if self._has_more or records < self._announced:

@@ -10,7 +10,8 @@ from cluster.library import is_passing
 
 # These delete one piece at a time, and are repeated until nothing is left.
 DELETIONS = ("delete-timeline", "delete-set", "delete-counter")
-WRITES = {"put", "delete", "patch", "add", "append", "add-elements", "remove-elements", *DELETIONS}
+WRITES = {"put", "delete", "patch", "add", "append", "add-elements", "remove-elements",
+          "delete-entry", *DELETIONS}
 TEXTS = ("value", "base64", "content-type", "expires", "idempotency-key")
 MOMENT = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{3})?Z")
 # Databases write moments with a space in place of the T, and often with a shorter zone.
@@ -80,6 +81,11 @@ def _read_line(line: bytes) -> Item:
     except (MemoryError, RecursionError):
         raise ValueError("it is too large or too deeply nested to be read") from None
     except ValueError as error:
+        if re.search(rb"\}\r+\{", line):
+            raise ValueError("its lines end with CR alone\n  What to do: tr '\\r' '\\n' < FILE | "
+                             "quorate import NAMESPACE") from None
+        if not isinstance(error, (json.JSONDecodeError, UnicodeError)):
+            raise ValueError("it has a number with thousands of digits") from None
         if not line.endswith(b"\n"):
             raise ValueError("the file ends in the middle of it, as if it were truncated") from None
         why = error.msg if isinstance(error, json.JSONDecodeError) else "it is not UTF-8"
@@ -90,7 +96,8 @@ def _read_line(line: bytes) -> Item:
                          "  What to do: export again. To import only what there is, delete this "
                          "line.")
     if not isinstance(document, dict) or str(document.get("op")) not in WRITES:
-        raise ValueError("a write was expected as POST /v1/batch takes it, such as\n  " + EXAMPLE)
+        raise ValueError("a write was expected as POST /v1/batch takes it, such as\n  " + EXAMPLE +
+                         "\n  To import documents, name the member with their keys: --key-column")
     for name in TEXTS:
         if not isinstance(document.get(name, ""), str):
             raise ValueError(f'"{name}" is not a string in quotation marks')

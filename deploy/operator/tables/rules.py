@@ -19,7 +19,8 @@ MOMENT = re.compile(r"([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2})(\.
                     r"(Z|[-+][0-9]{2}:[0-9]{2})", re.I)
 MEDIA_TYPE = re.compile(rb"[^\0-\x08\n-\x1f\x7f]{0,255}")
 KEEP_MAX = 10_000  # entries
-COLLECTIONS = ("append", "add-elements", "remove-elements", "delete-timeline", "delete-set")
+COLLECTIONS = ("append", "add-elements", "remove-elements", "delete-entry", "delete-timeline",
+               "delete-set")
 CONDITIONS = ("if-match", "if-none-match")
 LIFETIMES = ("ttl", "expires")
 Test = Callable[[Any], object]
@@ -89,7 +90,7 @@ MEMBERS: Dict[str, Optional[Tuple[Test, str]]] = {
     "idempotency-key": (_text("[ -~]{1,255}"), "1 to 255 printable ASCII characters"),
     "keep": (lambda value: _word("[0-9]{1,9}")(value) and int(value) <= KEEP_MAX,
              f"a number of entries up to {KEEP_MAX}"),
-    "before": (_text("[0-9a-f]{32}([0-9a-f]{32})?"), "the id of an entry"),
+    **dict.fromkeys(("before", "id"), (_text("[0-9a-f]{32}([0-9a-f]{32})?"), "the id of an entry")),
     "prefer": (_text(".*"), "a text"), "session-token": (_text(".*"), "a text"),
 }
 # Members that only some operations have.
@@ -98,9 +99,10 @@ OWNERS = {**dict.fromkeys(("value", "base64"), ("put", "patch", "append")),
           **dict.fromkeys(("by", "min", "max", "numbers"), ("add",)),
           **dict.fromkeys(CONDITIONS, ("put", "patch", "delete", "add")),
           "idempotency-key": ("put", "patch", "delete", "add", "append"),
-          "elements": ("add-elements", "remove-elements"),
+          "elements": ("add-elements", "remove-elements"), "id": ("append", "delete-entry"),
           **dict.fromkeys(("keep", "before"), ("delete-timeline",))}
-NEEDS = {"add": "by", "add-elements": "elements", "remove-elements": "elements"}
+NEEDS = {"add": "by", "add-elements": "elements", "remove-elements": "elements",
+         "delete-entry": "id"}
 RIVALS = (("key", "key-base64"), ("value", "base64"), LIFETIMES, ("keep", "before"), CONDITIONS)
 
 

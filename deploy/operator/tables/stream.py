@@ -13,11 +13,12 @@ DECODER = json.JSONDecoder()
 
 
 class JsonStream:
-    """`line` is where reading has got to. A mistake in the syntax raises Failure."""
+    """`line` is where reading has got to, and `last_text` is the text of the last value. A mistake
+    in the syntax raises Failure."""
 
     def __init__(self, source: IO[str], where: str) -> None:
         self._source, self._where = source, where
-        self._text, self._at, self.line = "", 0, 1
+        self._text, self._at, self.line, self.last_text = "", 0, 1, ""
 
     def _read_more(self) -> bool:
         """Each call doubles the text, so that a long value is not parsed again too often."""
@@ -62,6 +63,7 @@ class JsonStream:
                 raise self._wrong("a value is too deep or too long") from None
             # A number may go on in the next block.
             if end < len(self._text) or not self._read_more():
+                self.last_text = self._text[self._at:end]
                 self._move(end)
                 return value
 

@@ -13,7 +13,8 @@ from cluster.client import Failure, Refused
 from copies.backup.increments import OPEN, SETTLED, SETTLING, ChainBroken, Tracker, settle_all
 from copies.backup.losses import find_loss, has_gone_back
 from copies.directory.index import KEY, Index, Subject, temporary_database
-from copies.restore.overtaking import Lookout
+from copies.restore.overtaking import Lookout, Overtaken
+from tables.lines import Item
 from mirror.ledger import State
 from mirror.rounds import PATIENCE, RETRY_FACTOR, Changed, Damaged, Misuse, Rounds
 from mirror.second_cluster import SecondCluster
@@ -140,6 +141,30 @@ class Restores(FeedTest):
 
     def test_a_late_replica_makes_no_earlier_write_look_new(self):
         self.assertEqual(self.find_new_values(self.QUIET), [b"after"])
+
+    def test_only_a_long_freeze_lets_a_delete_or_a_single_client_stop_a_restore(self):
+        """A delete may be an old one, which a node has caught up with."""
+        def stops(change, is_long, expects_clients=False, only_missing=False):
+            heartbeat = mock.Mock(count_frozen_seconds=lambda: 0, long_freezes=0)
+            changed = {**self.QUIET, "changes": [{"key": "k", **change}]}
+            pool = self.connect(*[self.QUIET] * (2 + (not expects_clients)), changed)
+            with temporary_database() as database:
+                lookout = Lookout(pool, {**NAMESPACE, "kind": "cas"}, b"", heartbeat, database,
+                                  expects_clients, only_missing)
+                heartbeat.count_frozen_seconds, heartbeat.long_freezes = lambda: 9, int(is_long)
+                try:
+                    lookout.check(self.client, [Item(op="put", key=key) for key in "jk"],
+                                  lambda: 100)
+                except Overtaken:
+                    return True
+            return False
+
+        delete, value = {"deleted": True}, {"etag": f'"{101_000:012x}"'}
+        self.assertEqual([stops(delete, False), stops(delete, True), stops(value, False)],
+                         [False, True, True])
+        for only_missing in False, True:
+            self.assertEqual([stops(value, is_long, True, only_missing)
+                              for is_long in (False, True)], [False, True])
 
     def test_only_a_restore_that_expects_clients_begins_during_an_outage_of_the_feed(self):
         def begin(refusal, expects_clients):

@@ -72,14 +72,16 @@ def read_write_times(connections: Connections, namespace: str, keys: List[bytes]
 
 def submit_reads(connections: Connections, lines: List[bytes]) \
         -> "Future[List[Optional[Document]]]":
-    """The result has what take_answer() makes of each line. A retry asks only for the rest, or an
-    identity with a rate would never get through."""
+    """The result has what take_answer() makes of each line. A counter that has overflowed keeps
+    its refusal. A retry asks only for the rest, or an identity with a rate would never get through.
+    """
     done: Dict[bytes, Optional[Document]] = {}
 
     def step(client: Client) -> List[Optional[Document]]:
         before, left = len(done), [line for line in dict.fromkeys(lines) if line not in done]
         answers = dict(zip(left, parse_all(post_lines(client, left))))
-        done.update((line, answer) for line, answer in answers.items() if answer["status"] < 400)
+        done.update((line, answer) for line, answer in answers.items() if answer["status"] < 400
+                    or answer["problem"]["type"].endswith("/not-a-counter"))
         try:
             # Refusals come last, so that no answer behind one is wasted.
             for line in sorted(answers.keys() - done, key=lambda one: answers[one]["status"]):

@@ -11,7 +11,7 @@ import pathlib
 import sqlite3
 import urllib.parse
 from itertools import groupby
-from typing import BinaryIO, Dict, Iterable, List, Tuple
+from typing import BinaryIO, Dict, Iterable, List, Set, Tuple
 
 from cluster.connections import Connections
 from cluster.wire import Document, moment, now
@@ -35,6 +35,7 @@ class Draft:
         self.link: Document = {"contains_writes_before": moment(now())}
         self.size = self.partitions = self.largest = 0
         self.last: Tuple[int, bytes] = (-1, b"")
+        self.overflowed: Set[bytes] = set()
 
     def remove(self) -> None:
         self.full.unlink(missing_ok=True)
@@ -70,9 +71,10 @@ class Draft:
             with open(self.full, "r+b") as file:
                 file.seek(self.size)
                 file.truncate()
-                self._extend(Reader(connections, namespace, snapshot["id"]), file, progress)
+                self._extend(Reader(connections, namespace, snapshot["id"],
+                                    overflowed=self.overflowed), file, progress)
                 file.write(pack(b""))
-        reader = ChangeReader(connections, namespace, snapshot)
+        reader = ChangeReader(connections, namespace, snapshot, self.overflowed)
         write_file(self.changes, (piece.data for piece in in_pieces(
             reader.changes(subject for subject, _ in self.changed), pack)))
         entry = {"name": namespace["name"], "settings": {},

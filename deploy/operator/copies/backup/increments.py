@@ -17,7 +17,7 @@ import time
 import urllib.parse
 from collections import deque
 from itertools import filterfalse, groupby, starmap
-from typing import Callable, Dict, Iterable, Iterator, List, Optional, Tuple
+from typing import Callable, Dict, Iterable, Iterator, List, Optional, Set, Tuple
 
 from cluster.client import Client, Failure, Refused, printable, until_refused
 from cluster.connections import Connections, SnapshotLost
@@ -119,6 +119,8 @@ class Tracker:
         read may need a node that a snapshot does not. `is_history_checked` says that another
         namespace has shown that the cluster has forgotten nothing."""
         changed.add(tail)
+        # Each backup of the chain has to ask for these again, or it would pass for complete.
+        changed.add(subject_of({"counter": name}) for name in entry.get("overflowed_counters", []))
         self.progress.begin(f"{self.name}, finding changes")
         self.position, self.stage = entry["position"], entry.get("stage", SETTLED)
         self.changed, self.is_full = changed, self.stage != SETTLED
@@ -220,8 +222,9 @@ class ChangeReader(Reader):
 
     largest: int
 
-    def __init__(self, connections: Connections, namespace: Document, snapshot: Document) -> None:
-        super().__init__(connections, namespace, snapshot.get("id"))
+    def __init__(self, connections: Connections, namespace: Document, snapshot: Document,
+                 overflowed: Optional[Set[bytes]] = None) -> None:
+        super().__init__(connections, namespace, snapshot.get("id"), overflowed=overflowed)
         self._snapshot = snapshot
         self._sizes = {KEY: max(namespace["value_max"], 1), COUNTER: 1}
         self._questions = {kind: self._question(*one) for kind, one in QUESTIONS.items()}
@@ -250,7 +253,7 @@ class ChangeReader(Reader):
         if answer and subject.kind == KEY:
             return self._put(subject.name, answer)
         if answer and subject.kind == COUNTER:
-            return 0, self._counter(subject.name, answer["document"])
+            return 0, self._counter(subject.name, answer)
         gone = deletion(self.name, subject)
         if answer and subject.kind == SET:
             return self._element(subject, answer["document"], gone)

@@ -7,21 +7,25 @@ Idempotency-Key made of its id, so that it is appended once however often the li
 import base64
 import datetime
 import hashlib
+import re
 import secrets
 import tempfile
+import time
 import urllib.parse
 from collections import deque
 from concurrent.futures import Future
 from functools import partial
 from itertools import chain, islice
-from typing import (IO, Callable, Container, Deque, Dict, Iterable, Iterator, Optional, Tuple,
-                    TypeVar, Union)
+from typing import (IO, Callable, Container, Deque, Dict, Iterable, Iterator, Optional, Set,
+                    Tuple, TypeVar, Union)
 
-from cluster.client import Client, Failure, until_refused
+from cluster.client import Client, Failure, printable, until_refused
 from cluster.connections import Connections
 from cluster.wire import Document, dump, moment, now, read_header, text_or_base64
 from copies.backup.batches import find, submit_reads
 from copies.backup.ranges import Piece, Source, read_ranges
+from tables.lines import key_of
+from terminal.progress import warn
 
 PAGE_BYTES = 4 << 20
 PAGE_VALUE = 64 << 10  # a page does not include values that are longer than this
@@ -35,11 +39,37 @@ FIRST_ENTRIES = 16  # a batch has this many entries of each timeline
 SPOOL_BYTES, PIECE_BYTES = 8 << 20, 1 << 20
 ELEMENTS_MAX = 256  # a batch line holds at most this many elements of a set
 ANY_TYPE = "application/octet-stream"
+ENTRY_ID = re.compile("[0-9a-f]{32}([0-9a-f]{32})?")
+SUM_KEY = re.compile("[0-9a-f]{16}-[0-9a-f]{32}")
+FIRST_ID_MS = 1_700_000_000_000  # No proxy has made an id before this moment, in 2023.
+OVERFLOWED_MAX = 1000  # A manifest names at most this many counters of a namespace.
 
 # This is a line, or the future of a request that fetches it, with its size. A record that has been
 # deleted meanwhile may have an empty line.
 Coming = Tuple[int, Union[bytes, "Future[bytes]"]]
 T = TypeVar("T")
+
+
+def is_made_id(text: str) -> bool:
+    """Tells the id that a proxy has given an entry from a UUID or hash that somebody uses as an
+    Idempotency-Key. An id begins with 48 bits of milliseconds, and a counter that is small."""
+    return bool(ENTRY_ID.fullmatch(text)) and text[12] == "0" and \
+        FIRST_ID_MS < int(text[:12], 16) < 1000 * (time.time() + 86400)
+
+
+def is_exported_sum(item: Document) -> bool:
+    """Every release has ended the Idempotency-Key of a counter's line with a hash of its name.
+    Those before 0.4.0 hashed the name in other spellings."""
+    key, name = item.get("idempotency-key", ""), key_of(item)
+    if not (SUM_KEY.fullmatch(key) and isinstance(item.get("by"), int) and
+            item.keys() <= {"op", "ns", "key", "key-base64", "by", "idempotency-key"}):
+        return False
+    older = (dump([text]).encode() for text in (urllib.parse.quote(name, safe=""), name.hex()))
+    return key[17:] in map(_hash_name, [name, *older])
+
+
+def _hash_name(name: bytes) -> str:
+    return hashlib.sha256(name).hexdigest()[:32]
 
 
 def read_ahead(items: Iterable[Tuple[int, T]]) -> Iterator[T]:
@@ -80,10 +110,13 @@ class Reader:
     """Reads one namespace, from a snapshot if one is given. `counts` has the number of keys,
     timelines and so on that were read, and `largest` the size of the longest value. `prefix` limits
     it to the keys and collections whose names begin with that. `left_out` has the partitions whose
-    keys are not read, and `is_wanted` chooses the collections by their kind and encoded name."""
+    keys are not read, and `is_wanted` chooses the collections by their kind and encoded name.
+    A counter whose sum has overflowed is an error, unless `overflowed` is there to collect it."""
 
     def __init__(self, connections: Connections, namespace: Document,
-                 snapshot: Optional[str] = None, prefix: bytes = b"") -> None:
+                 snapshot: Optional[str] = None, prefix: bytes = b"",
+                 overflowed: Optional[Set[bytes]] = None) -> None:
+        self._overflowed = overflowed
         self._prefix = f"&prefix={urllib.parse.quote(prefix, safe='')}" if prefix else ""
         self._level = {**({"snapshot": snapshot} if snapshot else {"level": "quorum"}),
                        "timeout": "20s"}
@@ -140,9 +173,9 @@ class Reader:
             self.counts["sets"] += self.counts["elements"] > before
         for name, answer in self._ask_each(self._names("counters"),
                                            self._question("counter", {"numbers": "text"}), 1):
-            if answer:
+            if answer and (line := self._counter(name, answer)):
                 self.counts["counters"] += 1
-                yield self._counter(name, answer["document"])
+                yield line
 
     def _line(self, op: str, key: bytes, members: Document) -> bytes:
         line = {"op": op, "ns": self.name, **text_or_base64(key, "key", "key-base64"), **members}
@@ -275,6 +308,16 @@ class Reader:
             spool.seek(ends[-1])
             yield from spool.read(end - ends[-1]).splitlines(keepends=True)
 
-    def _counter(self, name: bytes, document: Document) -> bytes:
-        return self._line("add", name, {"by": int(document["value"]), "idempotency-key":
-                                        f"{self._run}-{hashlib.sha256(name).hexdigest()[:32]}"})
+    def _counter(self, name: bytes, answer: Document) -> bytes:
+        """Returns no line if the sum has overflowed."""
+        if "document" in answer:
+            return self._line("add", name, {"by": int(answer["document"]["value"]),
+                                            "idempotency-key": f"{self._run}-{_hash_name(name)}"})
+        shown = printable(f"{self.name}/{name.decode(errors='backslashreplace')}")
+        why = (f"the counter {shown} cannot be read, because its sum has more than 64 bits\n  What "
+               "to do: stop the client that adds to it, and delete it with quorate del --counter.")
+        if self._overflowed is None or len(self._overflowed) >= OVERFLOWED_MAX:
+            raise Failure(why)
+        warn(why)
+        self._overflowed.add(name)
+        return b""

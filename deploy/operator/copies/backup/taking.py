@@ -7,7 +7,8 @@ import contextlib
 import secrets
 import sys
 import time
-from typing import Any, Callable, Dict, Iterable, Iterator, List, Optional, TypeVar
+import urllib.parse
+from typing import Any, Callable, Dict, Iterable, Iterator, List, Optional, Set, TypeVar
 
 from cluster.client import Failure, Refused
 from cluster.connections import Connections, SnapshotLost, read_clock
@@ -166,11 +167,12 @@ def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot
     before = progress.lines
     reader: Reader
     file: Dict[str, Any] = {}
+    overflowed: Set[bytes] = set()
     if changed:
-        reader = ChangeReader(connections, namespace, snapshot)
+        reader = ChangeReader(connections, namespace, snapshot, overflowed)
         pieces = in_pieces(reader.changes(subject for subject, _ in changed), pack)
     else:
-        reader = Reader(connections, namespace, snapshot.get("id"))
+        reader = Reader(connections, namespace, snapshot.get("id"), overflowed=overflowed)
         if missing := namespace.get("missing"):
             skip_missing(reader, missing)
             file = {"missing_partitions": missing}
@@ -178,7 +180,8 @@ def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot
     file |= archive.write(f"{namespace['name']}.ndjson.gz", counted(pieces, progress))
     lines = progress.lines - before
     return {**describe(namespace), "largest_value": reader.largest, "lines": lines,
-            **({"changes": lines} if changed else reader.counts), **file}
+            **({"changes": lines} if changed else reader.counts), **file,
+            **describe_overflowed(overflowed)}
 
 
 def copy_draft(connections: Connections, namespace: Dict[str, Any], snapshot: Dict[str, Any],
@@ -187,7 +190,12 @@ def copy_draft(connections: Connections, namespace: Dict[str, Any], snapshot: Di
     contents = draft.finish(connections, namespace, snapshot, progress)
     file = archive.write(f"{namespace['name']}.ndjson.gz",
                          counted(in_pieces(contents.lines(), pack), progress))
-    return {**contents.entry, **describe(namespace), **file}
+    return {**contents.entry, **describe(namespace), **file,
+            **describe_overflowed(draft.overflowed)}
+
+
+def describe_overflowed(names: Set[bytes]) -> Dict[str, Any]:
+    return {"overflowed_counters": sorted(map(urllib.parse.quote, names))} if names else {}
 
 
 def describe(namespace: Dict[str, Any]) -> Dict[str, Any]:

@@ -151,10 +151,12 @@ class Download:
                               + ", ".join(sorted(names)) for shelf, names in held.items()))
 
     def choose_shelf(self, is_restore: bool, own: str = "",
-                     is_meant: Callable[[str], bool] = lambda _: False, before: str = "") -> str:
+                     is_meant: Callable[[str], bool] = lambda _: False, before: str = "",
+                     goes_back: bool = False) -> str:
         """Returns the directory with the newest backup. If there are several clusters, exactly one
         has to be meant. After a disaster the timer may have reached the new cluster, `own`, before
-        the operator, so directories without any record are passed over."""
+        the operator, so directories without any record are passed over. A restore that `goes_back`
+        follows no disaster."""
         shelves, clusters = self.require_shelves(), dict[str, str]()
         for shelf in shelves:
             if posixpath.dirname(shelf) not in clusters and self.has_records(shelf):
@@ -168,8 +170,9 @@ class Download:
                 f"{self.remote.path} has the backups of several clusters\n  What to do: name the "
                 "one that you want:" + "".join(
                     f"\n    {self.remote.below(one).path}, up to {shelves[clusters[one]]}"
-                    + " (of this cluster, so after a loss it is not the one)" * (one == own)
-                    for one in sorted(clusters, key=lambda one: one == own)))
+                    + ("" if one != own else " (of this cluster)" if goes_back else
+                       " (of this cluster, so after a loss it is not the one)")
+                    for one in sorted(clusters, key=lambda one: (one == own) != goes_back)))
         chosen = [*clusters.values(), *shelves][0]
         if before:  # The cluster is chosen first, because another one may have older backups.
             folder = posixpath.join(posixpath.dirname(chosen), "")

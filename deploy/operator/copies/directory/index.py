@@ -95,6 +95,11 @@ class Index:
         return bool(self._database.execute(f"SELECT 1 FROM {self._table} WHERE kind = ? AND "
                                            "name = ? AND member = ?", subject).fetchone())
 
+    def line_of(self, subject: Subject) -> Optional[bytes]:
+        row = self._database.execute(f"SELECT line FROM {self._table} WHERE kind = ? AND name = ? "
+                                     "AND member = ?", subject).fetchone()
+        return row[0] if row else None
+
     def __iter__(self) -> Iterator[Tuple[Subject, Optional[bytes]]]:
         rows = self._database.execute(f"SELECT * FROM {self._table} ORDER BY kind, name, member")
         return ((Subject(*row[:3]), row[3]) for row in rows)

@@ -71,7 +71,8 @@ def open_backups(args: argparse.Namespace, is_restore: bool, own: str,
     with downloading(args.directory) as (download, name):
         if args.before and name:
             raise refuse_before(args.directory)
-        shelf = download.choose_shelf(is_restore, own, is_meant, args.before)
+        shelf = download.choose_shelf(is_restore, own, is_meant, args.before,
+                                      bool(args.before) or is_restore and args.replace)
         directory = str(download.folder / shelf / name)
         choice = choose_among_machines(directory, args, download) if is_restore else \
             choose_backups(directory, args.namespace, False, download.fetch_chains, args.before)

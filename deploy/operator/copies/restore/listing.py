@@ -11,6 +11,7 @@ from copies.destination.rclone import is_remote
 from copies.directory.archive import Archive, Damaged
 from copies.directory.shelf import is_shelf, read_shelf
 from copies.restore.choosing import find_shelf
+from copies.restore.verdict import describe_lack
 from terminal.formats import size, table
 
 WHOLE = "whole"
@@ -51,7 +52,7 @@ def _print_shelf(folder: pathlib.Path, find_size: FindSize, only: str = "") -> b
         earlier = rows.get(os.path.basename(archive.manifest.get("since", {}).get("directory", "")))
         why = "unreadable" if earlier and earlier[-1].startswith("unreadable") else "damaged"
         lacking = archive.manifest.get("trimmed", []) + [
-            one["name"] for one in archive.namespaces if "missing_partitions" in one]
+            one["name"] for one in archive.namespaces if describe_lack(one)]
         rows[name] = [name, archive.origin or "unknown", archive.manifest["contains_writes_before"],
                       "increment" if "since" in archive.manifest else "full",
                       size(sum(one["bytes"] for one in archive.namespaces)),

@@ -6,6 +6,9 @@ merely slow finds keys that another has restored ahead of it. Neither check writ
 
 With --merge and --only-missing, clients may be writing all along. They touch only some records of a
 request, whereas another restore writes them all.
+
+The feed also names old changes again, when a late replica gets them, and only values tell their
+age. So deletes and changes of collections stop a restore only after a long pause.
 """
 import contextlib
 import json
@@ -50,6 +53,7 @@ class Heartbeat:
 
     def __init__(self) -> None:
         self._last, self._frozen, self._lock = time.time(), 0.0, threading.Lock()
+        self.long_freezes = 0
         threading.Thread(target=self._beat, daemon=True).start()
 
     def _beat(self) -> None:
@@ -62,6 +66,7 @@ class Heartbeat:
             before, self._last = self._last, time.time()
             if self._last - before > FROZEN_SECONDS:
                 self._frozen += self._last - before
+                self.long_freezes += self._last - before > STALLED_SECONDS
             return self._frozen
 
 
@@ -72,13 +77,16 @@ def _parse(item: Item) -> Document:
 class Lookout:
     """Watches one prefix of a namespace. It has to be made before the restore reads that. Threads
     may share it, if nothing else uses the `database`. Unless it `expects_clients`, it also gives
-    way to values that were written before its first check."""
+    way to values that were written before its first check. A restore of `only_missing` records
+    leaves those of clients alone by itself."""
 
     def __init__(self, connections: Connections, namespace: Document, prefix: bytes,
-                 heartbeat: Heartbeat, database: sqlite3.Connection, expects_clients: bool) -> None:
+                 heartbeat: Heartbeat, database: sqlite3.Connection, expects_clients: bool,
+                 only_missing: bool = False) -> None:
         self._connections, self._namespace, self._name = connections, namespace, namespace["name"]
         self._query = f"limit=1000&prefix={urllib.parse.quote(prefix, safe='')}"
         self._heartbeat, self._frozen = heartbeat, heartbeat.count_frozen_seconds()
+        self._long_freezes, self._only_missing = heartbeat.long_freezes, only_missing
         self._written = Index(database)  # Anybody may have written these, this restore too.
         self._lock, self._why_overtaken = threading.Lock(), ""
         self._first_check = self._last_check = self._next_look = 0.0
@@ -136,7 +144,7 @@ class Lookout:
             while self._has_paused(clock()):
                 self._catch_up(clock())
                 self._last_check = clock()
-            if any(self._written):
+            if not (self._only_missing and self._expects_clients) and any(self._written):
                 self._refuse_written([item.origin or item for item in items])
             self._last_check = clock()
 
@@ -146,12 +154,14 @@ class Lookout:
 
     def _catch_up(self, seconds: float) -> None:
         frozen, position = self._heartbeat.count_frozen_seconds(), ""
-        for page in self._read_changes():
-            self._written.add(map(subject_of, page["changes"]))
-            position = page["position"] if page["complete"] else ""
-        was_long_frozen = frozen - self._frozen > STALLED_SECONDS
-        if was_long_frozen or seconds - self._last_check > FORGOTTEN_SECONDS:
+        earlier, self._long_freezes = self._long_freezes, self._heartbeat.long_freezes
+        was_long_frozen = self._long_freezes != earlier
+        if is_forgotten := was_long_frozen or seconds - self._last_check > FORGOTTEN_SECONDS:
             self._expects_clients = False
+        for page in self._read_changes():
+            self._written.add(subject_of(one) for one in page["changes"]
+                              if is_forgotten or "etag" in one)
+            position = page["position"] if page["complete"] else ""
         if was_long_frozen and not position:
             raise self._give_up(f"the change feed cannot tell what was written to {self._name} "
                                 "while this process stood still")
@@ -179,7 +189,7 @@ class Lookout:
         """The feed may name a line that was sent before because of that very attempt."""
         written = [(item, subjects[0]) for item in items if (subjects := [
             one for one in subjects_of(_parse(item)) if one in self._written])]
-        if self._expects_clients and 2 * len(written) < len(items):
+        if self._expects_clients and len(written) < max(2, len(items) / 2):
             return
         for item, subject in written:
             if not item.was_sent:

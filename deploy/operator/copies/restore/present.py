@@ -103,10 +103,5 @@ def read_missing(lines: Iterable[bytes], entry: Dict[str, Any], present: Present
             item = Item(op="put")
             item.line, item.size, item.rest = number, len(line), line[len(head):].rstrip()
             yield item
-        # Only increments have this op, so read_lines() would refuse it.
-        elif line.startswith(b'{"op":"delete-entry"'):
-            item = Item(json.loads(line))
-            item.line, item.size = number, len(line)
-            yield item
         else:
             yield from read_lines([line], entry["file"], number)

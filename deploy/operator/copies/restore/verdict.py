@@ -1,7 +1,9 @@
 """Turns what a command has found out about each namespace into its verdict and exit status."""
 import enum
+import urllib.parse
 from typing import Dict, Iterable, List, Tuple
 
+from cluster.client import printable
 from cluster.wire import Document
 from terminal.progress import quantity
 
@@ -10,6 +12,8 @@ class Finding(enum.Enum):
     RIGHT, INCOMPLETE, NOT_CHECKED, WRONG = "right", "incomplete", "not checked", "wrong"
 
 
+KEYS_STAY_BEHIND = ("A copy has no Idempotency-Keys, so a payment that is repeated here counts "
+                    "again, unless it has a marker.")
 Evidence = Dict[str, Tuple[Finding, str]]  # by namespace, each with its reason
 
 
@@ -26,7 +30,15 @@ def conclude(names: Iterable[str], evidence: Evidence) -> int:
 
 def judge_entries(entries: List[Document]) -> Evidence:
     """Returns the evidence for these namespaces of a backup, once all their lines were handled."""
-    return {entry["name"]: (
-        Finding.INCOMPLETE, f"the backup lacks {quantity(len(missing), 'partitions')}, which had "
-        "no quorum") if (missing := entry.get("missing_partitions")) else (Finding.RIGHT, "")
-        for entry in entries}
+    return {entry["name"]: (Finding.INCOMPLETE if (lack := describe_lack(entry)) else Finding.RIGHT,
+                            lack) for entry in entries}
+
+
+def describe_lack(entry: Document) -> str:
+    if missing := entry.get("missing_partitions"):
+        return f"the backup lacks {quantity(len(missing), 'partitions')}, which had no quorum"
+    if names := entry.get("overflowed_counters"):
+        more = f" and {len(names) - 1:,} more" if names[1:] else ""
+        return (f"the copy lacks the sum of the counter {printable(urllib.parse.unquote(names[0]))}"
+                f"{more}, which had overflowed")
+    return ""

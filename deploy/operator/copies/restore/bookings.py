@@ -1,0 +1,167 @@
+"""Writes a booking, which is a group of rows, in one transaction and only once.
+
+Without markers, a booking's name is its Idempotency-Key, which only this cluster remembers. With
+them, it creates a key that every copy has too. Its Idempotency-Key is then new in each run, because
+an earlier one would be replayed even after a restore has undone the booking.
+"""
+import json
+import secrets
+import threading
+from collections import Counter
+from typing import Callable, Dict, List
+
+from cluster.client import Client, Failure, Misuse, Refused, printable, until_refused
+from cluster.wire import Document, dump
+from copies.backup.batches import NDJSON, take_answer
+from copies.restore.parcels import Parcel, short_hash
+from tables.lines import Item, key_of
+from tables.rules import KEY_MAX
+
+NO_ETAG = f'"{1:016x}{1:016x}"'  # This ETag is from 1970, so it never matches.
+NDJSON_LINES = 16  # A longer transaction has to be a JSON array.
+REUSED = "idempotency-key-reused"
+ROWS = "rows "  # A marker's value is this and a hash of the rows, unless an application wrote it.
+# A booking is not written if its key is remembered, if its marker exists, or if it has been
+# imported without one.
+REPLAYED, MARKED, UNMARKED = "replayed", "marked", "unmarked"
+
+
+class Conflict(Misuse):
+    """As with any Misuse, no request is retried."""
+
+    exit_status = 1
+
+
+class Bookings:
+    """`markers` is the prefix of their keys, or "" for none. `post` sends a plain batch and returns
+    its answers. `left_out` counts the bookings that were not written, by their reason."""
+
+    def __init__(self, namespace: str, markers: str,
+                 post: Callable[[Client, List[Item]], List[bytes]]) -> None:
+        self._namespace, self._markers, self._post = namespace, markers, post
+        self._run, self._lock = secrets.token_hex(8), threading.Lock()
+        self.left_out = Counter[str]()
+
+    def send(self, client: Client, parcel: Parcel) -> None:
+        """Additions to the same key are merged into one line."""
+        lines: Dict[bytes, Item] = {}
+        for item in parcel.items:
+            if (key := key_of(item)) in lines:
+                lines[key]["by"] += item["by"]
+            else:
+                lines[key] = Item({**item, "ns": self._namespace})
+        send = self._send_marked if self._markers else self._send_named
+        try:
+            reason = send(client, parcel, short_hash("together", parcel.group), [*lines.values()])
+        except Refused as refused:
+            if refused.kind != REUSED:
+                raise
+            raise Conflict(f"{printable(parcel.group)} was written before, with other rows or with "
+                           "--markers, or an import tried to write it\n  What to do: check what it "
+                           "changed. Leave it out, and give what is missing another name."
+                           ) from None
+        with self._lock:
+            self.left_out[reason] += 1
+
+    def _line(self, op: str, key: str, members: Document) -> Item:
+        return Item({"op": op, "ns": self._namespace, "key": key, **members})
+
+    # Without markers
+
+    def _send_named(self, client: Client, parcel: Parcel, name: str, lines: List[Item]) -> str:
+        if self._was_single_write(client, name, lines):
+            if len(lines) > 1:
+                raise Refused("", 422, {"type": REUSED})
+            # This is refused if the row has changed, and otherwise replayed.
+            answer, = self._post(client, [Item({**lines[0], "idempotency-key": name})])
+            take_answer(client, lines[0], json.loads(answer))
+            return REPLAYED
+        if len(lines) == 1:
+            with until_refused("bad-body", REUSED):
+                return self._write(client, parcel, name, lines)
+            # Proxies up to 0.8.0 need two keys, so its import has added this one. It cannot occur
+            # in a table, and a right to a prefix of the first covers it too.
+            beside = lines[0]["key"][:None if len(key_of(lines[0])) < KEY_MAX else -1] + "\0"
+            lines.append(self._line("check", beside, {"if-none-match": "*"}))
+        return self._write(client, parcel, name, lines)
+
+    def _was_single_write(self, client: Client, name: str, lines: List[Item]) -> bool:
+        """Up to release 0.7.0, a booking of one key was a single write, whose Idempotency-Key a
+        transaction does not see. Deletes whose condition is never true find it."""
+        deletes = [self._line("delete", one["key"], {"if-match": NO_ETAG, "idempotency-key": name})
+                   for one in lines]
+        for answer in map(json.loads, self._post(client, deletes)):
+            if answer["status"] == 422:
+                return True
+            if answer["status"] != 412:
+                raise Refused("delete", answer["status"], answer["problem"])
+        return False
+
+    # With markers
+
+    def _send_marked(self, client: Client, parcel: Parcel, name: str, lines: List[Item]) -> str:
+        rows = sorted((one["key"], one.get("by"), one.get("value")) for one in lines)
+        marker = self._line("put", self._markers + parcel.group, {
+            "value": ROWS + short_hash(rows), "if-none-match": "*", "ttl": "none"})
+        if self._is_marked(client, parcel, marker):
+            return "" if parcel.is_in_doubt else MARKED
+        if self._was_single_write(client, name, lines) or \
+                self._was_transaction(client, name, [marker, *lines]):
+            return UNMARKED
+        with until_refused("precondition-failed"):
+            return self._write(client, parcel, short_hash(self._run, name), [marker, *lines])
+        # The retry then compares that marker.
+        raise Failure(f"somebody else has just written {printable(marker['key'])}")
+
+    def _is_marked(self, client: Client, parcel: Parcel, marker: Item) -> bool:
+        read = self._line("get", marker["key"], {"level": "strong"})
+        if not (found := take_answer(client, read, json.loads(self._post(client, [read])[0]))):
+            return False
+        if found.get("value", "").startswith(ROWS) and found["value"] != marker["value"]:
+            raise Conflict(f"{printable(parcel.group)} was written before, with other rows\n  What "
+                           "to do: check what it changed. Leave it out, and give what is missing "
+                           "another name. If names recur each day, put the day into --markers.")
+        return True
+
+    def _was_transaction(self, client: Client, name: str, lines: List[Item]) -> bool:
+        """Checks that are never true find an import without markers. The cluster remembers their
+        refusal, which in turn stops a later import without markers."""
+        try:
+            self._post_atomic(client, name, [
+                self._line("check", one["key"], {"if-match": NO_ETAG}) for one in lines])
+        except Refused as refused:
+            if refused.kind == REUSED:
+                return bool(refused.problem.get("earlier_outcome") != "not-applied")
+            if refused.kind != "precondition-failed":
+                raise
+        return False
+
+    # Requests
+
+    def _write(self, client: Client, parcel: Parcel, name: str, lines: List[Item]) -> str:
+        """Returns REPLAYED if it was, although no attempt of this run can have written it."""
+        was_in_doubt, parcel.is_in_doubt, repeats = parcel.is_in_doubt, True, client.repeats
+        try:
+            answer = self._post_atomic(client, name, lines)
+        except Refused as refused:
+            parcel.is_in_doubt = was_in_doubt or refused.is_in_doubt or client.repeats != repeats
+            raise
+        is_own = was_in_doubt or client.repeats != repeats
+        return REPLAYED if b'"idempotent-replayed":' in answer and not is_own else ""
+
+    @staticmethod
+    def _post_atomic(client: Client, name: str, lines: List[Item]) -> bytes:
+        body, headers = ("\n".join(map(dump, lines)), NDJSON) if len(lines) <= NDJSON_LINES else \
+            (dump(lines), {"Content-Type": "application/json"})
+        try:
+            return client.open("POST", "/v1/batch?atomic=1&timeout=20s", body.encode(),
+                               {**headers, "Idempotency-Key": f'"{name}"'}, is_safe=True).read()
+        except Refused as refused:
+            # An earlier release takes the array for its first line.
+            if len(lines) > NDJSON_LINES and refused.kind == "bad-body" and \
+                    refused.problem.get("line") == 1:
+                raise Conflict(f"the proxy refuses a booking of {len(lines)} keys: "
+                               f"{printable(refused.problem['detail'])}\n  What to do: upgrade all "
+                               f"proxies. Those up to 0.8.0 take only {NDJSON_LINES} keys."
+                               ) from None
+            raise
