@@ -4,24 +4,6 @@
 
 #include "quorate/testpoints.h"
 
-uint32_t quo_changes_find_filled_epoch(const struct quo_map *map)
-{
-    /* A plan's id is the epoch of its first map. */
-    uint32_t epoch = map->plan.id != 0 ? map->plan.id - 1 : map->epoch;
-
-    if (!quo_map_has_entries(map))
-        return 0;
-    /* Moves can outlast a cancelled plan. One that is GONE may continue an earlier entry's fill. */
-    for (uint32_t p = 0; p < map->partition_count; p++) {
-        const struct quo_entry *entry = &map->entries[p];
-        if (entry->state == QUO_ENTRY_GONE && map->cancelled != 0)
-            return 0;
-        if (entry->state != QUO_ENTRY_NORMAL || entry->growth.from != 0)
-            epoch = QUO_MIN(epoch, entry->epoch - 1);
-    }
-    return epoch;
-}
-
 bool quo_changes_needs_witness(const struct quo_changes_page *page, const struct quo_line *line)
 {
     const uint64_t epoch = line->version.hlc;

@@ -47,8 +47,8 @@ struct quo_changes_page {
     bool will_answer[QUO_NODES_MAX]; /* Or else it only has to learn of newer entries. */
     bool has_called_witness;
     uint32_t lacking;                   /* Partitions left out [Y10]. */
-    uint64_t epochs;                    /* quo_cover_sum_epochs() as a round began. */
-    uint32_t filled_epoch;              /* quo_changes_find_filled_epoch() as it began. */
+    uint64_t epochs;                    /* The map's summary had these as a round began, */
+    uint32_t filled_epoch;              /* and this. */
     uint64_t now_ms;                    /* The earliest of the nodes' clocks. */
     uint8_t *lines;                     /* Holds the changes that the nodes sent. */
     size_t held_bytes;                  /* The largest size of `lines` so far. */
@@ -83,8 +83,6 @@ void quo_changes_free_records(struct quo_changes_page *page);
 
 /* ahead.c */
 
-/* [Y13] Returns an epoch up to which all fills have ended, or 0 if none is known. */
-uint32_t quo_changes_find_filled_epoch(const struct quo_map *map);
 /* Returns whether the line stands for a fill that may hold news for the follower. */
 bool quo_changes_needs_witness(const struct quo_changes_page *page, const struct quo_line *line);
 /* Returns whether all of the position's witnesses are among these nodes, and still fit to be one.

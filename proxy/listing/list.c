@@ -1,7 +1,7 @@
 /* A listing scans a window of partitions at once. The first window is one partition, and it doubles
  * for as long as partitions do not fill the page: few keys are found quickly, and many are not read
- * in vain. Between regions that takes too many round trips, so a namespace that seems to have few
- * keys is first listed in key order, which takes one. */
+ * in vain. Between regions, or with many partitions, that takes too long, so a namespace that seems
+ * to have few keys is first listed in key order, which takes one round trip. */
 #include "proxy/listing/list.h"
 
 #include <stdlib.h>
@@ -12,6 +12,8 @@
 
 /* From this round trip on, a walk through all partitions takes a noticeable time. */
 #define FAR_US 5000u
+/* Scanning this many partitions costs about as much as the longest sorted page. */
+#define LONG_WALK 64u
 
 /* One partition's keys: encoded items (scan.h), as they came. */
 struct block {
@@ -278,7 +280,7 @@ static bool has_done_enough(const struct list *l)
            quo_job_elapsed_us(&l->job) >= l->want.timeout_ms * UINT64_C(500);
 }
 
-/* The shortcut between regions */
+/* The shortcut for few keys */
 
 struct placed_key {
     uint16_t partition;
@@ -342,6 +344,18 @@ static void on_sorted_keys(void *context, const struct quo_list_answer *all)
         scan_window(&l->job);
 }
 
+/* Returns whether the nodes are far away, or the page is likely to need many more windows. */
+static bool is_walk_slow(const struct list *l)
+{
+    const uint64_t walked = l->partition - l->first;
+
+    if (quo_job_elapsed_us(&l->job) >= FAR_US &&
+        quo_lateness_farthest_trip_us(l->job.service) >= FAR_US)
+        return !QUO_MUTANT(FAR_LISTING_WALKS);
+    return l->window == QUO_LIST_WINDOW && l->end - l->partition > LONG_WALK &&
+           walked * (l->limit - l->count) > (uint64_t)LONG_WALK * l->count;
+}
+
 /* Returns whether a sorted listing has begun. Requires that the walk is between two partitions. */
 static bool try_sorted_listing(struct list *l)
 {
@@ -356,8 +370,7 @@ static bool try_sorted_listing(struct list *l)
 
     if (l->has_tried_sorted || !has_few_keys || l->value_max != 0 ||
         l->end != l->job.map->partition_count || l->end - l->partition <= QUO_LIST_WINDOW ||
-        quo_job_elapsed_us(&l->job) < FAR_US ||
-        quo_lateness_farthest_trip_us(l->job.service) < FAR_US || QUO_MUTANT(FAR_LISTING_WALKS))
+        !is_walk_slow(l))
         return false;
     l->has_tried_sorted = true;
     request.consistency.fallback = 0;

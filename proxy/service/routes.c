@@ -6,7 +6,7 @@
 
 enum quo_status quo_routes_init(struct quo_routes *routes, const struct quo_map *map)
 {
-    *routes = (struct quo_routes){.map = map};
+    *routes = (struct quo_routes){.map = map, .revision = 1};
     routes->learned = calloc(map->partition_count, sizeof(struct quo_entry *));
     routes->refused = calloc(map->partition_count, sizeof *routes->refused);
     return routes->learned != NULL && routes->refused != NULL ? QUO_OK : QUO_NO_MEMORY;
@@ -33,6 +33,7 @@ void quo_routes_follow_map(struct quo_routes *routes)
 {
     memset(routes->refused, 0, routes->map->partition_count * sizeof *routes->refused);
     routes->refused_count = 0;
+    routes->revision++;
 }
 
 static bool all_known(const struct quo_liveness *liveness, const uint64_t *replicas, uint8_t count)
@@ -59,8 +60,10 @@ void quo_routes_learn(struct quo_routes *routes, const struct quo_liveness *live
         return;
     if (routes->learned[partition] == NULL)
         routes->learned[partition] = malloc(sizeof entry);
-    if (routes->learned[partition] != NULL)
-        *routes->learned[partition] = entry;
+    if (routes->learned[partition] == NULL)
+        return;
+    *routes->learned[partition] = entry;
+    routes->revision += !QUO_MUTANT(STALE_COVER);
 }
 
 void quo_routes_note(struct quo_routes *routes, uint16_t partition, bool refused)

@@ -10,6 +10,9 @@ struct quo_routes {
     struct quo_entry **learned; /* [partition_count]; NULL where the map's entry stands */
     bool *refused;              /* [partition_count]; replicas did not take our entry */
     uint32_t refused_count;
+    /* It changes whenever an entry or the map does, and so tells whether a summary is still true.
+     * It is never 0. */
+    uint64_t revision;
 };
 
 /* QUO_OK or QUO_NO_MEMORY. */

@@ -1,12 +1,15 @@
 /* Collects the smallest keys of several runs, for a range with heads (store.h). A run is the keys
  * that begin with one head. All engines use this: they visit the runs one after another, each in
- * key order. Threads: any, one at a time. */
+ * key order. In a descending range that order is reversed, and so are "smallest", "greatest" and
+ * "above" here. Threads: any, one at a time. */
 #ifndef QUORATE_NODE_ENGINE_MERGE_H
 #define QUORATE_NODE_ENGINE_MERGE_H
 
 #include "quorate/limits.h"
 #include "quorate/store.h"
 #include "storage-node/engine/stub.h"
+
+#define QUO_MERGE_END_MAX (QUO_STORAGE_KEY_MAX + 2)
 
 struct quo_merge_entry;
 
@@ -37,6 +40,8 @@ struct quo_slice quo_merge_run_prefix(const struct quo_merge *merge, uint32_t ru
 /* Begins a run. Writes the key to seek to, at most QUO_STORAGE_KEY_MAX + 1 bytes, and returns its
  * length. */
 size_t quo_merge_begin_run(struct quo_merge *merge, uint32_t run, uint8_t *out);
+/* Writes the first key above the run, at most QUO_MERGE_END_MAX bytes, and returns its length. */
+size_t quo_merge_write_run_end(const struct quo_merge *merge, uint32_t run, uint8_t *out);
 /* Returns whether the key is in the run with this head, and below the range's end. */
 bool quo_merge_is_key_in_run(const struct quo_merge *merge, struct quo_slice head,
                              struct quo_slice key);

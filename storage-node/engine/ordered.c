@@ -122,6 +122,14 @@ struct quo_ordered_pair *quo_ordered_seek(const struct quo_ordered *map, struct 
     return *links[0];
 }
 
+struct quo_ordered_pair *quo_ordered_seek_below(const struct quo_ordered *map, struct quo_slice key)
+{
+    struct quo_ordered_pair **links[HEIGHT_MAX];
+
+    find(map, key, links);
+    return links[0] == map->next ? NULL : QUO_CONTAINER_OF(links[0], struct quo_ordered_pair, next);
+}
+
 void quo_ordered_apply(struct quo_ordered *map, struct quo_ordered_pair *pair)
 {
     struct quo_ordered_pair **links[HEIGHT_MAX];

@@ -46,6 +46,9 @@ void quo_ordered_apply(struct quo_ordered *map, struct quo_ordered_pair *pair);
 
 /* Returns the first pair whose key is not below `key`, or NULL. Borrowed until the next apply. */
 struct quo_ordered_pair *quo_ordered_seek(const struct quo_ordered *map, struct quo_slice key);
+/* Likewise, returns the last pair whose key is below `key`. */
+struct quo_ordered_pair *quo_ordered_seek_below(const struct quo_ordered *map,
+                                                struct quo_slice key);
 struct quo_ordered_pair *quo_pair_next(const struct quo_ordered_pair *pair);
 
 /* Returns <0, 0 or >0 as a sorts before, with or after b: bytes first, then length. */

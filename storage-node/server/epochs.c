@@ -91,6 +91,8 @@ enum quo_status quo_epochs_adopt(struct quo_server *server, uint16_t partition,
     ours->has_moved = ours->entry.state != QUO_ENTRY_NORMAL;
     ours->entry = *entry;
     ours->adopting = group;
+    if (!QUO_MUTANT(STALE_HOLDINGS))
+        quo_holdings_forget(&server->holdings);
     quo_count(&server->stats.adopted, 1);
     return QUO_OK;
 }
@@ -126,6 +128,7 @@ void quo_epochs_revert(struct quo_group *group)
             ours->entry = at->previous;
             ours->has_leftovers = at->has_leftovers;
             ours->has_strays = at->has_strays;
+            quo_holdings_forget(&server->holdings);
         }
     }
 }

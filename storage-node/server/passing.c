@@ -20,7 +20,10 @@ bool quo_live_scan_is_record_live(struct quo_slice record, uint64_t now_ms)
 
 bool quo_live_scan_is_intent_visible(const struct quo_range *range, uint8_t flags)
 {
-    return (flags & (range->snapshot != NULL ? QUO_RECORD_INTENT : QUO_RECORD_CONVOY)) != 0;
+    const bool shows_all =
+        range->snapshot != NULL || (range->heads != NULL && range->filter == NULL);
+
+    return (flags & (shows_all ? QUO_RECORD_INTENT : QUO_RECORD_CONVOY)) != 0;
 }
 
 /* A malformed record is not skipped, so that the reply reports it. A deleted key whose intent is
@@ -61,7 +64,8 @@ static bool may_use_live_index(const struct quo_server *server, const struct quo
 }
 
 void quo_live_scan_begin(struct quo_server *server, struct quo_passing *passing,
-                         struct quo_passing_place place, struct quo_range *range, uint64_t now_ms)
+                         struct quo_passing_place place, struct quo_range *range,
+                         uint64_t heads_digest, uint64_t now_ms)
 {
     struct quo_range_filter *filter = &passing->filter;
 
@@ -74,8 +78,7 @@ void quo_live_scan_begin(struct quo_server *server, struct quo_passing *passing,
         .filter = {.is_wanted = should_scan_keep_record,
                    .now_ms = now_ms,
                    .passed_max = QUO_LIST_PASSED_MAX / QUO_MAX(range->head_count, 1u)},
-        .heads = quo_overlay_digest(
-            quo_slice(range->heads, (size_t)range->head_count * range->head_len)),
+        .heads = heads_digest,
     };
     memset(passing->top, UINT8_MAX, sizeof passing->top);
     if (range->head_count > 1)
@@ -123,7 +126,6 @@ void quo_live_scan_on_group_stored(struct quo_group *group)
 {
     struct quo_server *server = group->server;
 
-    server->adoptions += group->adoptions != NULL;
     if (server->live_index == NULL)
         return;
     const uint64_t wall_ms = quo_wall_ms(server->env);

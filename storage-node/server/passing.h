@@ -35,7 +35,8 @@ struct quo_passing {
 };
 
 /* Returns whether a reader of this range learns of the intent of a record with these flags. A
- * convoy answers before it carries its intents out, so those matter in the present too [X10]. */
+ * convoy answers before it carries its intents out, so those matter in the present too [X10]. A
+ * LIST that includes deletes may serve a strong listing, which must know of every intent [X22]. */
 bool quo_live_scan_is_intent_visible(const struct quo_range *range, uint8_t flags);
 
 /* Returns whether the record is neither deleted nor expired at `now_ms`. */
@@ -44,7 +45,8 @@ bool quo_live_scan_is_record_live(struct quo_slice record, uint64_t now_ms);
 /* Installs the filter in a range with heads that is about to be read, and may narrow its bounds.
  * `passing` and `range` must stay at their addresses until quo_live_scan_end. */
 void quo_live_scan_begin(struct quo_server *server, struct quo_passing *passing,
-                         struct quo_passing_place place, struct quo_range *range, uint64_t now_ms);
+                         struct quo_passing_place place, struct quo_range *range,
+                         uint64_t heads_digest, uint64_t now_ms);
 /* Adds what was found to the live index. The range must have been read, and still be valid. */
 void quo_live_scan_update_index(struct quo_server *server, const struct quo_passing *passing);
 void quo_live_scan_end(struct quo_server *server, struct quo_passing *passing);

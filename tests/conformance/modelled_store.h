@@ -356,6 +356,7 @@ struct query {
     uint32_t count_max, value_max;
     uint32_t passed_max; /* 0: there is no filter */
     struct quo_store_snapshot *snapshot;
+    bool is_descending; /* This requires that nothing is passed over, and no gap. */
 };
 
 static inline bool must_be_listed(const struct query *query, uint32_t number)
@@ -372,12 +373,12 @@ static inline void expect_page_of_model(const struct quo_range *range, struct qu
     struct quo_range_entry entry;
 
     assert_true(range->count > 0 || !range->more);
-    for (size_t at = 0; quo_range_next(range, &at, &entry); query->from++) {
+    for (size_t at = 0; quo_range_next(range, &at, &entry);) {
         const uint32_t number = expect_entry_of_model(&entry, range->value_max);
         assert_in_range(number, query->from, query->to - 1);
         assert_true(must_be_listed(query, number) || (at == range->len && range->more));
-        while (query->from < number)
-            assert_false(must_be_listed(query, query->from++));
+        for (uint32_t next; (next = query->is_descending ? --query->to : query->from++) != number;)
+            assert_false(must_be_listed(query, next));
     }
     while (!range->more && query->from < query->to)
         assert_false(must_be_listed(query, query->from++));
@@ -404,6 +405,7 @@ static inline bool try_list_page(struct query *query, bool may_use_index)
                               .head_len = sizeof *heads,
                               .filter = query->passed_max > 0 ? &filter : NULL,
                               .may_use_index = may_use_index,
+                              .is_descending = query->is_descending,
                               .count_max = query->count_max,
                               .bytes_max = 4 * LARGE_VALUE,
                               .value_max = query->value_max};

@@ -658,6 +658,15 @@ TEST_ON_EACH_ENGINE(merges_runs)
     range.lo = range.hi = quo_slice(NULL, 0);
     range.count_max = 3;
     expect_range(w, &range, "5-=h/4 1-a=b/6 3-b=t/3 ...");
+    range.is_descending = true;
+    expect_range(w, &range, "3-y=b/6 5-x=f/4 5-n=t/5 ...");
+    range = first;
+    range.is_descending = true;
+    expect_range(w, &range, "5-x=f/4 5-n=t/5 1-m=o/3 3-b=t/3 ");
+    range.bytes_max = 1;
+    expect_range(w, &range, "5-x=f/4 ...");
+    range.hi = range.lo;
+    expect_range(w, &range, "");
 }
 
 static bool is_kept(const struct quo_range_filter *filter, struct quo_slice value)
@@ -926,6 +935,40 @@ TEST_ON_EACH_ENGINE(shows_each_name_once)
         expect_names(w, name_of(i, first), name_of(i * 31 % NAME_COUNT, last), 10);
         expect_names(w, quo_slice(first, 0), name_of(i, last), 1000);
     }
+}
+
+/* Names lie in single runs, in neighbouring ones and in the last, with other keys between them. */
+TEST_ON_EACH_ENGINE(finds_names_among_many_empty_runs)
+{
+    struct world *w = *state;
+    static const uint8_t filled[] = {1, 9, 10, 12, 40, 99};
+    const struct quo_range_names names = {0, LOOKS, says_there, 7};
+    uint8_t heads[100][2];
+    struct quo_range range = {.names = &names,
+                              .heads = heads[0],
+                              .head_count = 100,
+                              .head_len = 2,
+                              .may_use_index = true,
+                              .count_max = 100,
+                              .bytes_max = 100000,
+                              .value_max = 100};
+    struct quo_range_entry entry = {.value_len = 0};
+    size_t at = 0;
+
+    for (uint8_t i = 0; i < 100; i++)
+        memcpy(heads[i], (uint8_t[]){(uint8_t)(i + 1), 'n'}, 2);
+    for (size_t i = 0; i < 3 * QUO_COUNT(filled); i++) {
+        const uint8_t run = filled[i / 3] + (i % 3 != 1), space = (uint8_t)('m' + i % 3);
+        const uint8_t key[] = {(uint8_t)(run + 1), space, 0, 1, run, 2};
+        assert_int_equal(put_wait(&w->pump, w->store, w->family, quo_slice(key, sizeof key),
+                                  quo_slice_of("there"), false),
+                         QUO_OK);
+    }
+    range_wait(w, &range);
+    assert_int_equal(range.count, QUO_COUNT(filled));
+    for (size_t i = 0; quo_range_next(&range, &at, &entry); i++)
+        assert_int_equal(entry.key.data[2], filled[i]);
+    w->store->ops->range_release(w->store, &range);
 }
 
 /* Reads of both kinds share the pool. */

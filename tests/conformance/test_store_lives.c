@@ -74,6 +74,9 @@ static void expect_random_listing(void)
     query.passed_max = (const uint32_t[]){0, 50, 100000}[draw_below(3)];
     expect_listing(query, true);
     expect_listing(query, false);
+    query.is_descending = true;
+    query.passed_max = query.gap_from = query.gap_to = 0;
+    expect_listing(query, query.count_max % 2 == 0);
 }
 
 static void let_commits_overtake(void)

@@ -23,7 +23,7 @@ static bool cut(const uint8_t *data, size_t size, struct quo_slice items[PAGES],
         items[i] = quo_slice(rest.data, QUO_MIN(wanted, rest.len));
         rest = quo_slice(rest.data + items[i].len, rest.len - items[i].len);
         more[i] = (data[0] >> i & 1) != 0;
-        if ((more[i] && items[i].len == 0) || !quo_scan_items_check(items[i], none, none))
+        if ((more[i] && items[i].len == 0) || !quo_scan_items_check(items[i], none, none, false))
             return false;
     }
     return true;

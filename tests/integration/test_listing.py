@@ -202,13 +202,13 @@ class Listing(ClusterTest):
                 self.assertEqual(receipt["level"], level)
                 self.assertIn(receipt["replies"], replies)
                 self.assertIn(len(receipt["replicas"]), replies)
-        for query in ("level=strong", "level=bounded", "level=eventual&r=2", "r=4",
+        for query in ("level=strong&r=2", "level=bounded", "level=eventual&r=2", "r=4",
                       "level=quorum&r=1"):
             with self.subTest(query):
                 answer = self.page(query)
                 self.assertEqual((answer.status, answer.slug), (400, "bad-consistency"), answer)
                 self.assertLessEqual(PROBLEM_FIELDS, set(answer.problem))
-        self.assertIn("one by one", self.page("level=strong").problem["detail"])
+        self.assertIn("single key", self.page("level=bounded").problem["detail"])
 
     def test_sessions_write_above_what_they_were_shown(self):
         shown = self.put(self.prefix).receipt["version"]

@@ -316,13 +316,14 @@ static void fill_merged(struct sim_cell *cells, uint32_t cell_count, struct quo_
         const struct quo_slice lo = quo_slice(from, quo_merge_begin_run(&merge, run, from));
         const size_t count =
             collect(cells, cell_count, QUO_FAMILY_DATA, lo, quo_slice_of("\xff"), hits);
-        for (size_t i = 0; i < count; i++)
-            if (!quo_merge_is_key_in_run(&merge, quo_merge_run_prefix(&merge, run),
-                                         blob_slice(hits[i]->key)) ||
-                (quo_merge_key_after_skip_range(&merge, blob_slice(hits[i]->key), from) == 0 &&
-                 !quo_merge_offer_entry(&merge, blob_slice(hits[i]->key),
-                                        blob_slice(hits[i]->visible))))
+        for (size_t i = 0; i < count; i++) {
+            const struct sim_cell *hit = hits[range->is_descending ? count - 1 - i : i];
+            const struct quo_slice key = blob_slice(hit->key);
+            if (quo_merge_is_key_in_run(&merge, quo_merge_run_prefix(&merge, run), key) &&
+                quo_merge_key_after_skip_range(&merge, key, from) == 0 &&
+                !quo_merge_offer_entry(&merge, key, blob_slice(hit->visible)))
                 break;
+        }
     }
     quo_merge_end(&merge);
 }

@@ -1,7 +1,10 @@
 /* In one seed out of six, proxies list keys while clients write them, so that nodes build and use
- * their live index under all faults. Nobody looks at the answers: each read of a disk is checked
- * instead, because a quorum would hide most mistakes of a single node. After repair, listings and
- * pages of changes must succeed in every seed. */
+ * their live index under all faults. Each read of a disk is checked, because a quorum would hide
+ * most mistakes of a single node. In half of these seeds most listings are strong, and some
+ * descend. Each key in the range of a strong page, shown or not, joins the history as a strong
+ * read.
+ *
+ * After repair, listings and pages of changes must succeed in every seed. */
 #include "proxy/change_feed/changes.h"
 #include "proxy/listing/list.h"
 #include "quorate/scan.h"
@@ -12,26 +15,116 @@
 #define DEMAND_TIMEOUT_MS 1000u
 #define DEMAND_TRIES 5u
 
-static void ignore_answer(void *context, const struct quo_list_answer *answer)
+#define VALUE_MAX (QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX)
+
+enum manner { NEVER_LISTS, LISTS_WEAKLY, LISTS_STRONGLY };
+
+static enum manner manner_of(uint64_t seed)
 {
-    (void)context;
-    (void)answer;
+    struct sim_rng rng;
+
+    sim_rng_seed(&rng, seed ^ 0x6c697374);
+    if (sim_below(&rng, 6) != 0)
+        return NEVER_LISTS;
+    return sim_chance(&rng, 500) ? LISTS_STRONGLY : LISTS_WEAKLY;
+}
+
+bool sim_lists_strongly(uint64_t seed)
+{
+    return manner_of(seed) == LISTS_STRONGLY;
+}
+
+static bool is_in_range(const struct sim_listing *listing, const struct quo_list_answer *page,
+                        struct quo_slice key)
+{
+    return key.len >= listing->prefix.len &&
+           quo_slice_equal(quo_slice(key.data, listing->prefix.len), listing->prefix) &&
+           quo_scan_key_follows(key, listing->after, listing->is_descending) &&
+           !(page->more && quo_scan_key_follows(key, page->after, listing->is_descending));
+}
+
+static int64_t value_in_page(struct sim *sim, const struct quo_list_answer *page, uint32_t key)
+{
+    struct quo_record record;
+    int64_t value = 0;
+
+    for (uint32_t i = 0; i < page->count; i++) {
+        if (!quo_slice_equal(page->keys[i].key, sim_key(key)))
+            continue;
+        if (quo_record_decode(page->keys[i].record, &record) != QUO_OK ||
+            (sim_key_model(key) == QUO_HISTORY_COUNTER
+                 ? !sim_number_of(record.value, &value)
+                 : (value = sim_value_of(sim, record.value)) == 0))
+            sim_violate(sim, SIM_CONSISTENCY, key, "a strong listing shows what nobody wrote");
+    }
+    return value;
+}
+
+static void judge_page(void *context, const struct quo_list_answer *page)
+{
+    const struct sim_listing *listing = context;
+    struct sim *sim = sim_world;
+    const uint64_t ret = listing->is_strong ? sim_stamp(sim) : 0;
+
+    if (page->verdict != QUO_VERDICT_FOUND)
+        return;
+    for (uint32_t i = 0; i < page->count; i++)
+        if (!is_in_range(listing, page, page->keys[i].key) ||
+            (i > 0 && !quo_scan_key_follows(page->keys[i].key, page->keys[i - 1].key,
+                                            listing->is_descending)))
+            sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX, "a listing has a key out of place");
+    for (uint32_t key = 0; key < SIM_KEYS_MAX && listing->is_strong; key++) {
+        if (sim_key_namespace(key) != NAMESPACE || !is_in_range(listing, page, sim_key(key)))
+            continue;
+        const uint32_t number = sim->listed_count++;
+        sim->listed[number] = (struct quo_history_op){.id = SIM_OPS_MAX + 1 + number,
+                                                      .process = SIM_OPS_MAX + number,
+                                                      .key = key,
+                                                      .type = QUO_HISTORY_GET,
+                                                      .model = sim_key_model(key),
+                                                      .level = QUO_LEVEL_STRONG,
+                                                      .value = value_in_page(sim, page, key),
+                                                      .call = listing->call,
+                                                      .ret = ret,
+                                                      .outcome = QUO_HISTORY_OK};
+        sim_note(sim, "operation %u: a strong listing shows key %u as %lld",
+                 SIM_OPS_MAX + 1 + number, key, (long long)sim->listed[number].value);
+    }
+}
+
+void sim_listing_allow_reads(const struct sim_process *proxy,
+                             const struct quo_list_request *request)
+{
+    const bool is_strong = request->consistency.strong;
+    const uint32_t count = is_strong                             ? SIM_KEYS_MAX
+                           : request->ns->kind == QUO_KIND_MIXED ? SIM_KEYS_USER
+                                                                 : 0;
+    const uint32_t ms =
+        request->consistency.timeout_ms + (is_strong ? QUO_TIMEOUT_MIN_MS : QUO_TIMEOUT_DEFAULT_MS);
+
+    for (uint32_t key = 0; key < count; key++) {
+        uint64_t *limit = &sim_world->limit[proxy->number][key];
+        *limit = QUO_MAX(*limit, sim_world->now + ms * SIM_MS);
+    }
 }
 
 void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op)
 {
+    struct sim *sim = sim_world;
     const struct quo_namespace *ns = quo_map_namespace_by_id(proxy->map, NAMESPACE);
-    const struct quo_ask ask = {
+    struct quo_ask ask = {
         .r = -1, .w = -1, .dw = -1, .timeout_ms = QUO_MIN(op->consistency.timeout_ms, 100u)};
     struct quo_list_request request = {.ns = ns};
+    const enum manner manner = manner_of(sim->seed);
     struct sim_rng rng;
     struct quo_job *job;
+    char why[256];
 
-    sim_rng_seed(&rng, sim_world->seed ^ 0x6c697374);
-    if (sim_below(&rng, 6) != 0 || sim_world->healing || ns == NULL)
+    if (manner == NEVER_LISTS || sim->healing || ns == NULL ||
+        sim->listing_count == SIM_LISTINGS_MAX)
         return;
-    sim_rng_seed(&rng, sim_world->seed ^ op->seen.id << 32);
-    if (!sim_chance(&rng, 300) ||
+    sim_rng_seed(&rng, sim->seed ^ op->seen.id << 32);
+    if (!sim_chance(&rng, manner == LISTS_STRONGLY ? 600 : 300) ||
         quo_scan_resolve(ns, &ask, &request.consistency, NULL, 0) != QUO_OK)
         return;
     request.limit = 1u << sim_below(&rng, 4);
@@ -39,14 +132,18 @@ void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op)
         request.after = sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER));
     else if (sim_chance(&rng, 300))
         request.prefix = quo_slice(sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER)).data, 1);
-    /* A listing has differing keys repaired by reads with their own timeout, which may adopt a
-     * hidden write [S10]. */
-    for (uint32_t key = 0; key < SIM_KEYS_USER && ns->kind == QUO_KIND_MIXED; key++) {
-        uint64_t *limit = &sim_world->limit[proxy->number][key];
-        *limit =
-            QUO_MAX(*limit, sim_world->now + (ask.timeout_ms + QUO_TIMEOUT_DEFAULT_MS) * SIM_MS);
-    }
-    (void)quo_service_list_sorted(proxy->service, &request, 0, ignore_answer, NULL, &job);
+    request.is_descending = manner == LISTS_STRONGLY && sim_chance(&rng, 500);
+    ask = quo_ask_of_level(QUO_LEVEL_STRONG, ask.timeout_ms);
+    if (manner == LISTS_STRONGLY && sim_chance(&rng, 800) &&
+        quo_consistency_resolve(ns, &ask, false, &request.consistency, why, sizeof why) != QUO_OK)
+        return;
+    const bool is_strong = request.consistency.strong;
+    struct sim_listing *listing = &sim->listings[sim->listing_count++];
+    *listing = (struct sim_listing){request.prefix, request.after, request.is_descending, is_strong,
+                                    is_strong ? sim_stamp(sim) : 0};
+    sim_listing_allow_reads(proxy, &request);
+    (void)quo_service_list_sorted(proxy->service, &request, is_strong ? VALUE_MAX : 0, judge_page,
+                                  listing, &job);
 }
 
 static struct {

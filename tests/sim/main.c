@@ -52,6 +52,7 @@ enum {
     KEY_FOLLOWERS,
     KEY_GROWTH,
     KEY_ACCOUNTS,
+    KEY_LISTINGS,
     KEY_HASHES,
     KEY_CLIENTS,
     KEY_AUDIT,
@@ -64,6 +65,7 @@ struct options {
     uint64_t seed, schedule, seeds, seconds;
     enum quo_kind kind; /* or KIND_OF_SEED */
     bool trace, rare, hashes, clients_only, followers_only, growth_only, accounts_only, audit_only;
+    bool listings_only;
     bool unsafe_disk, unsafe_amnesia;
     const char *history; /* a file */
     char replay[128];    /* arguments that a replay needs as well, each after a space */
@@ -217,6 +219,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         options.audit_only = true;
         replay_with("--audit-only", "");
         return 0;
+    case KEY_LISTINGS:
+        options.listings_only = true;
+        return 0;
     case KEY_ACCOUNTS:
         options.accounts_only = true;
         return 0;
@@ -264,6 +269,7 @@ static const struct argp_option known[] = {
     {"history", KEY_HISTORY, "FILE", 0,
      "write what clients saw in the last seed, as HISTORY.md says", 0},
     {"accounts", KEY_ACCOUNTS, NULL, 0, "skip the seeds in which nobody moves money", 0},
+    {"listings", KEY_LISTINGS, NULL, 0, "skip the seeds without strong listings", 0},
     {"followers", KEY_FOLLOWERS, NULL, 0, "skip the seeds in which nobody follows changes", 0},
     {"growth", KEY_GROWTH, NULL, 0, "skip the seeds in which no namespace grows", 0},
     {"hashes", KEY_HASHES, NULL, 0, "print the hash of every seed", 0},
@@ -290,6 +296,8 @@ static void run_seeds(void)
         if (options.accounts_only && sim_swarm_draw(seed, options.kind).accounts == 0)
             continue;
         if (options.followers_only && sim_swarm_draw(seed, options.kind).follow_us == 0)
+            continue;
+        if (options.listings_only && !sim_lists_strongly(seed))
             continue;
         if (options.growth_only && !sim_swarm_draw(seed, options.kind).grows)
             continue;
@@ -318,6 +326,8 @@ static void write_history(void)
     for (uint32_t i = 0; i < world->op_count; i++)
         if (sim_op_is_first(&world->ops[i]) && world->ops[i].seen.call != 0)
             quo_history_write(out, NULL, &world->ops[i].seen);
+    for (uint32_t i = 0; i < world->listed_count; i++)
+        quo_history_write(out, NULL, &world->listed[i]);
     fclose(out);
 }
 

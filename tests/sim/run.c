@@ -212,6 +212,7 @@ static void reset(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     memset(sim->tokens, 0, sizeof sim->tokens);
     sim->op_count = sim->open_ops = sim->ops_started = 0;
     sim->collection_count = sim->transfer_count = sim->view_count = 0;
+    sim->listing_count = sim->listed_count = 0;
     memset(sim->shown, 0, sizeof sim->shown);
     sim->fault_count = sim->doomed = 0;
     sim->healing = sim->is_lagging = false;

@@ -11,6 +11,9 @@ static size_t history_of(const struct sim *sim, uint32_t key, struct quo_history
         if (sim->ops[i].seen.key == key && sim_op_is_first(&sim->ops[i]) &&
             sim->ops[i].seen.call != 0)
             out[n++] = sim->ops[i].seen;
+    for (uint32_t i = 0; i < sim->listed_count; i++)
+        if (sim->listed[i].key == key)
+            out[n++] = sim->listed[i];
     return n;
 }
 
@@ -37,7 +40,7 @@ static void judge_origin(struct sim *sim)
 
 void sim_verdict(struct sim *sim)
 {
-    struct quo_history_op ops[SIM_OPS_MAX];
+    struct quo_history_op ops[SIM_OPS_MAX + SIM_LISTINGS_MAX];
     judge_origin(sim);
     sim_session_verdict(sim);
     sim_collection_verdict(sim);
@@ -57,7 +60,7 @@ void sim_verdict(struct sim *sim)
 
 static void print_history(FILE *out, struct sim *sim, uint32_t key)
 {
-    struct quo_history_op ops[SIM_OPS_MAX];
+    struct quo_history_op ops[SIM_OPS_MAX + SIM_LISTINGS_MAX];
     size_t n = history_of(sim, key, ops);
     size_t all = n;
     if (quo_linear_check(sim->linear, ops, n) == QUO_LINEAR_VIOLATION) {

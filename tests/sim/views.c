@@ -2,6 +2,7 @@
  * strongly, or at level quorum. The keys are the accounts, where there are any. */
 #include "proxy/listing/list.h"
 #include "proxy/service/snapshots/snapshots.h"
+#include "quorate/scan.h"
 #include "sim.h"
 
 #define NAMESPACE 1u
@@ -96,6 +97,33 @@ static void on_quorum_listed(void *context, const struct quo_list_answer *answer
     advance_view(view);
 }
 
+/* Each account in the page's range counts as a strong read of its own. */
+static void on_strong_page(void *context, const struct quo_list_answer *page)
+{
+    struct sim_view *view = context;
+    const uint64_t ret = sim_stamp(sim_world);
+    struct quo_record record;
+
+    for (uint32_t item = 0; item < sim_world->swarm.accounts; item++) {
+        struct sim_look *look = &view->looks[item];
+        if (page->verdict != QUO_VERDICT_FOUND ||
+            (page->more &&
+             quo_scan_key_follows(sim_account(item), page->after, page->is_descending)))
+            continue;
+        *look = (struct sim_look){.call = view->asked, .ret = ret};
+        for (uint32_t i = 0; i < page->count; i++) {
+            if (!quo_slice_equal(page->keys[i].key, sim_account(item)))
+                continue;
+            if (quo_record_decode(page->keys[i].record, &record) != QUO_OK)
+                accuse_view(view, "a strong listing lacks a value");
+            else
+                look->value = value_of(view, record.value);
+            look->changed = page->keys[i].changed;
+        }
+    }
+    advance_view(view);
+}
+
 static void on_read(void *context, const struct quo_response *response)
 {
     struct sim_view *view = context;
@@ -158,7 +186,11 @@ static enum quo_status submit_step(struct sim_process *proxy, struct sim_view *v
     const struct quo_snapshot_request step = {
         view->step == 0 ? QUO_SNAPSHOT_PAUSE : QUO_SNAPSHOT_END, view->snapshot,
         quo_quorums_of_namespace(ns), view->timeout_ms + view->id % 2 * DEMAND_TIMEOUT_MS, 0};
-    const struct quo_list_request list = {.ns = ns, .limit = 100, .consistency = want};
+    const struct quo_list_request list = {.ns = ns,
+                                          .is_descending =
+                                              view->is_strong_page && view->id % 2 == 0,
+                                          .limit = 100,
+                                          .consistency = want};
     const struct quo_request get = {.type = QUO_REQUEST_GET,
                                     .ns = ns,
                                     .key = key_of(sim_world, view->item),
@@ -172,6 +204,12 @@ static enum quo_status submit_step(struct sim_process *proxy, struct sim_view *v
     if (view->is_snapshot && view->step == view->steps - 2)
         return quo_service_list(proxy->service, &list, 2 * SIM_VALUE_LEN_MAX, on_listed, view,
                                 &job);
+    if (view->is_strong_page) {
+        sim_listing_allow_reads(proxy, &list);
+        return quo_service_list_sorted(proxy->service, &list,
+                                       QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX, on_strong_page,
+                                       view, &job);
+    }
     if (view->is_quorum && view->step == 1)
         return quo_service_list(proxy->service, &list, 0, on_quorum_listed, view, &job);
     return quo_service_submit(proxy->service, &get, on_read, view, &ticket);
@@ -202,13 +240,17 @@ void sim_view_submit(struct sim_process *proxy, uint32_t id)
 static const struct sim_view *start_view(struct sim *sim, bool is_snapshot, uint32_t timeout_ms)
 {
     const uint32_t id = sim->view_count++, width = sim_view_width(sim);
+    const bool is_strong_page = !is_snapshot && id % 3 != 0 && sim_lists_strongly(sim->seed);
 
     sim->views[id] = (struct sim_view){.id = id,
                                        .is_snapshot = is_snapshot,
                                        .is_quorum = !is_snapshot && id % 3 == 0,
+                                       .is_strong_page = is_strong_page,
                                        .status = QUO_BUSY,
                                        .step = UINT32_MAX,
-                                       .steps = is_snapshot ? 2 * width + 3 : width,
+                                       .steps = is_snapshot      ? 2 * width + 3
+                                                : is_strong_page ? 1
+                                                                 : width,
                                        .timeout_ms = timeout_ms,
                                        .call = sim_stamp(sim)};
     advance_view(&sim->views[id]);

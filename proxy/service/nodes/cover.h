@@ -4,13 +4,13 @@
 #ifndef QUORATE_SERVICE_NODES_COVER_H
 #define QUORATE_SERVICE_NODES_COVER_H
 
-#include "proxy/service/service.h"
+#include "proxy/service/nodes/summary.h"
 
 /* Marks in `nodes`, by index in the map, a small set of nodes that includes a quorum of r for every
  * partition, preferring near and fast ones. If `is_wide`, it marks all reachable nodes. Returns
  * false, with all of those marked, if they are not enough. */
-bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_namespace *ns,
-                            uint8_t r, bool is_wide, bool *nodes);
+bool quo_cover_choose_nodes(struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
+                            bool is_wide, bool *nodes);
 
 /* Returns whether a session's listing of all replicas can do without the nodes that are down. */
 bool quo_cover_can_spare_down_nodes(struct quo_service *service, const struct quo_namespace *ns,
@@ -18,7 +18,7 @@ bool quo_cover_can_spare_down_nodes(struct quo_service *service, const struct qu
 
 /* Returns the smallest number of replicas that any partition has among the nodes, or 0 if some
  * partition has no quorum of r. */
-uint8_t quo_cover_min_partition_replicas(const struct quo_service *service,
+uint8_t quo_cover_min_partition_replicas(struct quo_service *service,
                                          const struct quo_namespace *ns, uint8_t r,
                                          const bool *nodes);
 
@@ -42,20 +42,12 @@ void quo_cover_describe_shortage(struct quo_service *service, const struct quo_n
 /* Returns how many of the first `count` keys of a namespace the fullest node will have at most, but
  * for rare chance. Keys are placed by their hashes, so each node has about its share of any range.
  */
-uint32_t quo_cover_max_keys_per_node(const struct quo_service *service,
-                                     const struct quo_namespace *ns, uint32_t count);
-
-/* Writes, for each node of the map, a digest of the entries in which it holds the namespace. */
-void quo_cover_digest_map_entries(const struct quo_service *service, const struct quo_namespace *ns,
-                                  uint64_t ret[QUO_NODES_MAX]);
+uint32_t quo_cover_max_keys_per_node(struct quo_service *service, const struct quo_namespace *ns,
+                                     uint32_t count);
 
 /* Takes the entries of a node whose digest differed from ours. Adopts those that are newer, and
  * sends ours where only the epoch is higher. The node agrees with us once it has stored them. */
 void quo_cover_reconcile_map_entries(struct quo_service *service, const struct quo_namespace *ns,
                                      uint32_t node, struct quo_slice entries);
-
-/* Adds up the epochs of all partitions. The sum grows whenever this loop learns of a newer replica
- * set, and answers from before that may no longer be a quorum. */
-uint64_t quo_cover_sum_epochs(const struct quo_service *service);
 
 #endif

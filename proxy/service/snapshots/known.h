@@ -12,6 +12,10 @@ struct quo_known_snapshot {
     struct quo_version id;
     uint64_t used_us, renewed_us;
     struct quo_read_set_row *rows; /* By partition; NULL if the slot is free. */
+    /* These nodes are read for this namespace, as long as the routes have this revision. */
+    uint64_t revision;
+    uint32_t ns;
+    bool is_read[QUO_NODES_MAX];
 };
 
 void quo_snapshots_free_read_sets(struct quo_service *service);
@@ -42,6 +46,12 @@ static inline enum quo_verdict quo_snapshot_verdict_of_status(enum quo_status st
 enum quo_status quo_snapshot_make_read_plan(struct quo_service *service, uint16_t partition,
                                             const struct quo_read_set_row *row,
                                             const struct quo_namespace *ns, struct quo_plan *ret);
+
+/* Marks the nodes that the read set counts in any partition of the namespace. Requires that
+ * quo_snapshot_find_read_set has the snapshot, and fails as quo_snapshot_make_read_plan does. */
+enum quo_status quo_snapshot_mark_read_nodes(struct quo_service *service, struct quo_version id,
+                                             const struct quo_namespace *ns,
+                                             bool ret[QUO_NODES_MAX]);
 
 /* Sends a step to these nodes of the map, or with NULL to all, as quo_service_start_survey does. */
 enum quo_status quo_snapshot_send_command_and_await(struct quo_service *service,

@@ -184,6 +184,8 @@ void quo_voting_stop_until_caught_up(struct quo_server *server, enum quo_loss lo
         server->partitions[i].has_forgotten = true;
         stopped++;
     }
+    if (!QUO_MUTANT(HOLDINGS_KEEP_VOTE))
+        quo_holdings_forget(&server->holdings);
     v->count += stopped;
     if (!had_lost && (is_data_loss(loss) || stopped > 0))
         v->loss = loss;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "storage-node/engine/names.h"
+#include "storage-node/engine/ordered.h"
 
 #define SHARE_EXTRA 3u /* entries of a run in the first pass, beyond the average */
 #define ASK_EVERY 256u /* iterator moves between two checks of the budget */
@@ -13,6 +14,7 @@
  * together, and the second is the least that one run gets. */
 #define SKIPPED_MAX 131072u
 #define SKIPPED_LEAST 128u
+#define SCOUT_SKIPPED_MAX 16u /* Deletion marks beyond this many make the scout give up. */
 
 /* Where the first pass has left a run. */
 struct stop {
@@ -26,6 +28,8 @@ struct walk {
     struct quo_rocksdb_merge *reading;
     rocksdb_readoptions_t *options;
     rocksdb_iterator_t *iterator;
+    rocksdb_readoptions_t *scout_options;
+    rocksdb_iterator_t *scout; /* It looks beyond the run's end. It is NULL until it is needed. */
     rocksdb_perfcontext_t *counters; /* this thread's RocksDB counters */
     uint64_t moves, marks;
     uint64_t skipped_max;  /* the run is cut after this many skips in a row; 0 for never */
@@ -57,6 +61,19 @@ static void stop_if_over_step_budget(struct walk *walk)
     update_iterator_step_count(walk);
     if (!has_read_failed(walk) && !walk->reading->may_go_on(walk->reading))
         walk->reading->merge.range->load.status = QUO_BUSY;
+}
+
+static rocksdb_readoptions_t *make_read_options(const struct quo_rocksdb_merge *reading,
+                                                uint64_t skipped_max)
+{
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+
+    /* An iterator that heeds range deletions hides some errors, see scan_rocksdb.c. */
+    rocksdb_readoptions_set_ignore_range_deletions(options, 1);
+    rocksdb_readoptions_set_max_skippable_internal_keys(options, skipped_max);
+    if (reading->snapshot != NULL)
+        rocksdb_readoptions_set_snapshot(options, reading->snapshot);
+    return options;
 }
 
 /* The cursor */
@@ -291,24 +308,75 @@ static bool can_skip_remaining_runs(struct quo_merge *merge, uint32_t run)
 {
     uint8_t first[QUO_STORAGE_KEY_MAX + 1];
 
-    return merge->more && merge->range->names == NULL &&
-           quo_merge_refuse_key_if_full(merge,
-                                        quo_slice(first, quo_merge_begin_run(merge, run, first)));
+    return merge->more && quo_merge_refuse_key_if_full(
+                              merge, quo_slice(first, quo_merge_begin_run(merge, run, first)));
+}
+
+/* Names are in no index, so each run costs a seek. But in a store with few keys, one seek shows
+ * that many runs are empty. Returns the first run from this one on that may have entries. */
+static uint32_t skip_empty_runs(struct walk *walk, uint32_t run)
+{
+    const struct quo_rocksdb_merge *reading = walk->reading;
+    const struct quo_slice head = quo_merge_run_prefix(&reading->merge, run);
+    uint32_t end = reading->merge.range->head_count;
+    struct quo_slice key;
+    char *message = NULL;
+
+    if (walk->scout == NULL) {
+        walk->scout_options = make_read_options(reading, SCOUT_SKIPPED_MAX);
+        walk->scout = rocksdb_create_iterator_cf(reading->db, walk->scout_options, reading->family);
+    }
+    rocksdb_iter_seek(walk->scout, (const char *)head.data, head.len);
+    if (!rocksdb_iter_valid(walk->scout)) {
+        rocksdb_iter_get_error(walk->scout, &message);
+        end = message == NULL ? end : run; /* An error that matters shows again in the run. */
+        rocksdb_free(message);
+        return end;
+    }
+    key.data = (const uint8_t *)rocksdb_iter_key(walk->scout, &key.len);
+    key.len = QUO_MIN(key.len, head.len);
+    while (run < end) {
+        const uint32_t middle = run + (end - run) / 2;
+        if (quo_key_compare(quo_merge_run_prefix(&reading->merge, middle), key) < 0)
+            run = middle + 1;
+        else
+            end = middle;
+    }
+    return run;
+}
+
+/* An empty run takes a single move. After one, the scout's seek takes the place of the next run's.
+ * Only a snapshot makes both iterators see the same moment. */
+static void merge_names(struct walk *walk)
+{
+    struct quo_merge *merge = &walk->reading->merge;
+    const struct quo_cursor cursor = {walk, seek_key, advance_iterator, read_key_value};
+    bool was_empty = false;
+
+    for (uint32_t run = 0; run < merge->range->head_count && !has_read_failed(walk);) {
+        const uint32_t next = was_empty ? skip_empty_runs(walk, run) : run;
+        const uint64_t moves = walk->moves;
+
+        if (next == run) {
+            set_run_upper_bound(walk, run);
+            quo_names_merge_collection_names(merge, run, &cursor);
+            was_empty = walk->moves == moves + 1 && walk->reading->snapshot != NULL;
+        }
+        run = QUO_MAX(next, run + 1);
+        if (run < merge->range->head_count)
+            stop_if_over_step_budget(walk);
+    }
 }
 
 static void merge_runs_in_two_passes(struct walk *walk)
 {
     struct quo_merge *merge = &walk->reading->merge;
-    const struct quo_cursor cursor = {walk, seek_key, advance_iterator, read_key_value};
 
     for (uint32_t run = 0; run < merge->range->head_count && !has_read_failed(walk); run++) {
         if (can_skip_remaining_runs(merge, run))
             break;
         set_run_upper_bound(walk, run);
-        if (merge->range->names != NULL)
-            quo_names_merge_collection_names(merge, run, &cursor);
-        else
-            merge_run_entries(walk, run, NULL);
+        merge_run_entries(walk, run, NULL);
         if (run + 1 < merge->range->head_count)
             stop_if_over_step_budget(walk);
     }
@@ -331,23 +399,24 @@ char *quo_merge_rocksdb_runs(struct quo_rocksdb_merge *reading)
         return NULL;
     if (range->filter != NULL && range->filter->stand_in.len > 0 && !reading->needs_all_marks)
         walk.skipped_max = QUO_MAX(SKIPPED_MAX / range->head_count, SKIPPED_LEAST);
-    walk.options = rocksdb_readoptions_create();
-    /* An iterator that heeds range deletions hides some errors, see scan_rocksdb.c. */
-    rocksdb_readoptions_set_ignore_range_deletions(walk.options, 1);
-    rocksdb_readoptions_set_max_skippable_internal_keys(
-        walk.options, walk.skipped_max > 0 ? walk.skipped_max : reading->marks_max);
-    if (reading->snapshot != NULL)
-        rocksdb_readoptions_set_snapshot(walk.options, reading->snapshot);
+    walk.options =
+        make_read_options(reading, walk.skipped_max > 0 ? walk.skipped_max : reading->marks_max);
     set_run_upper_bound(&walk, 0);
     rocksdb_set_perf_level(rocksdb_enable_count);
     walk.counters = rocksdb_perfcontext_create();
     rocksdb_perfcontext_reset(walk.counters);
     /* All runs share one iterator, because creating one costs more than a seek. */
     walk.iterator = rocksdb_create_iterator_cf(reading->db, walk.options, reading->family);
-    if (quo_merge_look_up_listed_keys(&reading->merge, look_up_exact_key, &walk))
+    if (range->names != NULL)
+        merge_names(&walk);
+    else if (quo_merge_look_up_listed_keys(&reading->merge, look_up_exact_key, &walk))
         merge_runs_in_two_passes(&walk);
     update_iterator_step_count(&walk);
     rocksdb_iter_destroy(walk.iterator);
+    if (walk.scout != NULL) {
+        rocksdb_iter_destroy(walk.scout);
+        rocksdb_readoptions_destroy(walk.scout_options);
+    }
     rocksdb_perfcontext_destroy(walk.counters);
     rocksdb_set_perf_level(rocksdb_disable);
     rocksdb_readoptions_destroy(walk.options);

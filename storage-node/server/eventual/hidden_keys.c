@@ -15,8 +15,8 @@ struct mark {
 struct quo_hidden_keys {
     struct quo_hidden_keys *next;
     struct quo_page_bounds bounds;
-    /* The marks are sorted, the highest key first. One more than the page can take is kept, which
-     * shows that more follows. */
+    /* The marks are sorted, the last of the page first. One more than the page can take is kept,
+     * which shows that more follows. */
     struct mark *marks;
     uint32_t count;
     bool is_out_of_memory;
@@ -33,7 +33,7 @@ static bool is_in_bounds(const struct quo_page_bounds *bounds, struct quo_slice 
            (partition == QUO_PASSING_EVERYWHERE || partition == quo_get_u16(storage_key.data)) &&
            key.len >= bounds->prefix.len &&
            quo_slice_equal(quo_slice(key.data, bounds->prefix.len), bounds->prefix) &&
-           quo_scan_key_compare(key, bounds->after) > 0;
+           quo_scan_key_follows(key, bounds->after, bounds->is_descending);
 }
 
 static void add_mark(struct quo_hidden_keys *keys, const struct quo_displaced *write)
@@ -43,7 +43,8 @@ static void add_mark(struct quo_hidden_keys *keys, const struct quo_displaced *w
 
     if (!is_in_bounds(&keys->bounds, write->entry.key))
         return;
-    while (*place != NULL && quo_scan_key_compare((*place)->item.key, key) > 0)
+    while (*place != NULL &&
+           quo_scan_key_follows((*place)->item.key, key, keys->bounds.is_descending))
         place = &(*place)->next;
     if (*place != NULL && quo_slice_equal((*place)->item.key, key))
         return;
@@ -63,9 +64,9 @@ static void add_mark(struct quo_hidden_keys *keys, const struct quo_displaced *w
         keys->count++;
         return;
     }
-    struct mark *highest = keys->marks;
-    keys->marks = highest->next;
-    free(highest);
+    struct mark *last = keys->marks;
+    keys->marks = last->next;
+    free(last);
 }
 
 bool quo_hidden_keys_begin(struct quo_server *server, uint8_t kind,
@@ -118,7 +119,8 @@ static size_t merge_marks(struct quo_hidden_keys *keys, struct quo_slice items, 
         marks[left++] = &mark->item;
     for (uint32_t count = 0; has_item || (left > 0 && *more == 0); count++) {
         const bool is_mark =
-            left > 0 && (!has_item || quo_scan_key_compare(marks[left - 1]->key, item.key) <= 0);
+            left > 0 && (!has_item || !quo_scan_key_follows(marks[left - 1]->key, item.key,
+                                                            keys->bounds.is_descending));
         const struct quo_scan_item *next = is_mark ? marks[--left] : &item;
 
         if (count == keys->bounds.count_max ||

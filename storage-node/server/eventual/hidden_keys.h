@@ -14,6 +14,7 @@ struct quo_page_bounds {
     struct quo_passing_place place;
     struct quo_slice prefix, after;
     uint32_t count_max;
+    bool is_descending; /* The page then has keys below `after`. */
 };
 
 /* Begins to collect the keys for one page, and copies the bounds. *ret is NULL unless the request's

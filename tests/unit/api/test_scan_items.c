@@ -37,8 +37,8 @@ static bool check(const char *prefix, const char *after)
     /* In memory of exactly this size. */
     uint8_t *copy = malloc(len + 1);
     memcpy(copy, bytes, len);
-    bool ret =
-        quo_scan_items_check(quo_slice(copy, len), quo_slice_of(prefix), quo_slice_of(after));
+    bool ret = quo_scan_items_check(quo_slice(copy, len), quo_slice_of(prefix), quo_slice_of(after),
+                                    false);
     free(copy);
     return ret;
 }

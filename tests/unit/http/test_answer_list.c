@@ -82,7 +82,7 @@ TEST(nothing_is_a_page)
 static void expect_link(const char *before, struct quo_slice prefix, uint16_t partition,
                         struct quo_slice after)
 {
-    const struct quo_list_scope scope = {map, 1, prefix};
+    const struct quo_list_scope scope = {map, 1, prefix, false};
     static struct quo_list_place place;
     const char *link = header("link");
     char cursor[512];

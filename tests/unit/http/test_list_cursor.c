@@ -12,7 +12,7 @@ static int setup(void **state)
     map = calloc(1, sizeof *map);
     map->cluster = 5;
     map->partition_count = 64;
-    scope = (struct quo_list_scope){map, 7, quo_slice_of("user/")};
+    scope = (struct quo_list_scope){map, 7, quo_slice_of("user/"), false};
     return map != NULL ? 0 : 1;
 }
 static int teardown(void **state)

@@ -84,7 +84,7 @@ TEST(levels_come_from_either_side)
 TEST(cursors_are_for_their_listing)
 {
     char cursor[QUO_LIST_CURSOR_MAX], target[QUO_LIST_CURSOR_MAX + 64];
-    const struct quo_list_scope scope = {map, 1, quo_slice_of("a/")};
+    const struct quo_list_scope scope = {map, 1, quo_slice_of("a/"), false};
     const struct quo_slice after = quo_slice_of("a/b");
     const uint16_t partition = quo_map_partition(map, 1, after);
     int len = (int)quo_list_cursor_format(&scope, partition, after, cursor);
@@ -125,7 +125,8 @@ TEST(names_are_listed_in_kinds_that_have_them)
     assert_non_null(strstr(problem.detail, "use wait with a listing of these keys"));
     /* A cursor is of what gave it. */
     char cursor[QUO_LIST_CURSOR_MAX], target[QUO_LIST_CURSOR_MAX + 64];
-    const struct quo_list_scope scope = {map, quo_collection_ns(1, QUO_COLLECTION_SET), {NULL, 0}};
+    const struct quo_list_scope scope = {
+        map, quo_collection_ns(1, QUO_COLLECTION_SET), {NULL, 0}, false};
     const int len = (int)quo_list_cursor_format_sorted(&scope, quo_slice_of("x"), cursor);
     snprintf(target, sizeof target, "/v1/sets/default?cursor=%.*s", len, cursor);
     assert_true(parse(target, NULL));
@@ -177,14 +178,14 @@ TEST(what_is_wrong_has_its_problem)
         {"/v1/kv/", NULL, QUO_PROBLEM_NAMESPACE_NOT_FOUND, "\"\""},
         {"/v1/kv/defualt", NULL, QUO_PROBLEM_NAMESPACE_NOT_FOUND, "\"defualt\""},
         {"/v1/kv/default?limit=0", NULL, QUO_PROBLEM_BAD_QUERY, "1 to 1000"},
-        {"/v1/kv/default?before=x", NULL, QUO_PROBLEM_BAD_QUERY, "\"before\""},
+        {"/v1/kv/default?before=x", NULL, QUO_PROBLEM_BAD_QUERY, "add order=key-desc"},
         {"/v1/kv/default?prefix=a&after=b", NULL, QUO_PROBLEM_BAD_QUERY, "after all keys"},
-        {"/v1/kv/default?order=size", NULL, QUO_PROBLEM_BAD_QUERY, "key was expected"},
+        {"/v1/kv/default?order=size", NULL, QUO_PROBLEM_BAD_QUERY, "key or key-desc was expected"},
         {"/v1/kv/default?values=2", NULL, QUO_PROBLEM_BAD_QUERY, "1, bytes or 0"},
         {"/v1/kv/default?wait=6m", NULL, QUO_PROBLEM_BAD_QUERY, "5m at most"},
         {"/v1/kv/default?ttl=5s", NULL, QUO_PROBLEM_BAD_QUERY, "ttl"},
         {"/v1/kv/default?prefix=%2", NULL, QUO_PROBLEM_BAD_KEY, "offset 0"},
-        {"/v1/kv/default?level=strong", NULL, QUO_PROBLEM_BAD_CONSISTENCY, "strong"},
+        {"/v1/kv/default?level=strong&r=2", NULL, QUO_PROBLEM_BAD_CONSISTENCY, "strong"},
         {"/v1/kv/default", "consistency: bounded", QUO_PROBLEM_BAD_CONSISTENCY, "bounded"},
         {"/v1/kv/default?r=4", NULL, QUO_PROBLEM_BAD_CONSISTENCY, "r=4"},
         {"/v1/kv/default?cursor=AAAA", NULL, QUO_PROBLEM_BAD_CURSOR, "damaged"},

@@ -58,7 +58,8 @@ static void scan(struct quo_msg_scan message)
     assert_int_equal(h.other_count, before + 1);
     assert_int_equal(last_other(&h)->id, id);
     assert_int_equal(last_other(&h)->scanned.now_ms, h.wall_ms);
-    assert_true(quo_scan_items_check(last_other(&h)->scanned.items, message.prefix, message.after));
+    assert_true(
+        quo_scan_items_check(last_other(&h)->scanned.items, message.prefix, message.after, false));
 }
 
 /* The keys of the page, each with what is shown of it. */

@@ -77,7 +77,7 @@ static const char *scan(const char *prefix, const char *after, uint16_t count_ma
     settle(&h);
     assert_int_equal(h.other_count, before + 1);
     assert_true(quo_scan_items_check(last_other(&h)->scanned.items, quo_slice_of(prefix),
-                                     quo_slice_of(after)));
+                                     quo_slice_of(after), false));
     text[0] = 0;
     while (quo_scan_item_next(last_other(&h)->scanned.items, &at, &item))
         len += (size_t)snprintf(text + len, sizeof text - len, "%.*s ", (int)item.key.len,

@@ -72,7 +72,7 @@ TEST(a_newer_entry_is_adopted_and_ours_is_sent_only_if_just_its_epoch_is_higher)
     reconcile_entry(0, 5, 0);
     reconcile_entry(0, 6, 1);
     reconcile_entry(1, 7, 0);
-    assert_int_equal(quo_cover_sum_epochs(f.service), 5);
+    assert_int_equal(quo_summary_of_map(f.service)->epochs, 5);
     reconcile_entry(0, 4, 0);
     answer_read(QUO_MESSAGE_QUERY, quo_slice_of("-"), QUO_OK, NULL);
     assert_int_equal(COUNTED(late_replies), 0);
@@ -90,6 +90,7 @@ TEST(readiness_counts_the_widest_namespace_unless_it_is_hidden)
     assert_false(quo_service_ready(f.service, &shortage));
     assert_int_equal(quo_shortage_partitions_without_quorum(&shortage, wide), 1);
     wide->name[0] = '_';
+    quo_service_follow_map(f.service);
     assert_true(quo_service_ready(f.service, &shortage));
 }
 

@@ -424,10 +424,12 @@ TEST(readiness_counts_partitions_without_a_quorum)
     f.transport.events->on_down(f.transport.receiver, 3);
     assert_true(quo_service_ready(f.service, &shortage));
     f.map.namespaces[1].ws = 3; /* of these only one lacks its quorum */
+    quo_service_follow_map(f.service);
     assert_false(quo_service_ready(f.service, &shortage));
     assert_int_equal(quo_shortage_partitions_without_quorum(&shortage, &f.map.namespaces[0]), 0);
     assert_int_equal(quo_shortage_partitions_without_quorum(&shortage, &f.map.namespaces[1]), 1);
     f.map.namespaces[1].ws = 2;
+    quo_service_follow_map(f.service);
     f.transport.events->on_down(f.transport.receiver, 0);
     assert_false(quo_service_ready(f.service, &shortage));
     assert_int_equal(shortage.partitions, 1);
@@ -437,6 +439,7 @@ TEST(readiness_counts_partitions_without_a_quorum)
     f.map.entries[0].state = QUO_ENTRY_JOINT;
     f.map.entries[0].n_next = 3;
     memcpy(f.map.entries[0].next, (uint64_t[]){101, 103, 104}, 24);
+    quo_service_follow_map(f.service);
     assert_false(quo_service_ready(f.service, &shortage));
 }
 

@@ -54,12 +54,12 @@ static bool is_kept(const char *key)
 }
 
 /* A marked key gets an exclamation mark. */
-static const char *describe_page(const struct quo_msg_scanned *page)
+static const char *describe_page(const struct quo_msg_scanned *page, bool is_descending)
 {
     static char text[64];
     struct quo_scan_item item;
     size_t len = 0;
-    assert_true(quo_scan_items_check(page->items, BYTES(""), BYTES("")));
+    assert_true(quo_scan_items_check(page->items, BYTES(""), BYTES(""), is_descending));
     for (size_t at = 0; quo_scan_item_next(page->items, &at, &item);)
         len += (size_t)snprintf(text + len, sizeof text - len, "%.*s%s ", (int)item.key.len,
                                 (const char *)item.key.data,
@@ -77,7 +77,7 @@ static const char *scan_page(const char *prefix, const char *after, uint16_t cou
     run_for_ms(0);
     h.other_type = QUO_MESSAGE_MEND;
     assert_int_equal(h.other_count, before + 1);
-    return describe_page(&h.others[before].scanned);
+    return describe_page(&h.others[before].scanned, false);
 }
 
 static bool is_marked(const char *key)
@@ -248,7 +248,27 @@ SERVING_TEST(a_page_marks_a_write_that_came_and_went_while_it_was_read)
     send_release("k", 6, 5);
     assert_false(is_kept("k"));
     assert_true(quo_hidden_keys_mark(keys, &page.items, &page.more));
-    assert_string_equal(describe_page(&page), "k! ");
+    assert_string_equal(describe_page(&page, false), "k! ");
+    quo_hidden_keys_free(h.server, keys);
+}
+
+SERVING_TEST(a_descending_page_marks_the_greatest_keys_below_its_start)
+{
+    const struct quo_page_bounds bounds = {.place = {NS_MIXED, QUO_PASSING_EVERYWHERE},
+                                           .after = BYTES("f"),
+                                           .count_max = 3,
+                                           .is_descending = true};
+    const struct quo_scan_item stored = {.key = BYTES("d"), .version = version_of(5)};
+    uint8_t bytes[100];
+    struct quo_msg_scanned page = {.items = quo_slice(bytes, quo_scan_item_size(&stored))};
+    struct quo_hidden_keys *keys;
+
+    quo_scan_item_encode(&stored, bytes);
+    assert_true(quo_hidden_keys_begin(h.server, QUO_KIND_DISPLACED, &bounds, &keys));
+    for (const char *at = "cfaeb0"; *at != 0; at++)
+        displace_write((char[]){*at, 0}, 5);
+    assert_true(quo_hidden_keys_mark(keys, &page.items, &page.more));
+    assert_string_equal(describe_page(&page, true), "e! d c! more");
     quo_hidden_keys_free(h.server, keys);
 }
 

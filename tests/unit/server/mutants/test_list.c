@@ -1,6 +1,8 @@
 /* LIST on a node: the first keys of all its partitions, without those that are deleted. */
 #include "quorate/scan.h"
 #include "quorate/testpoints.h"
+#include "storage-node/background/catch_up/voting.h"
+#include "storage-node/background/internal.h"
 #include "storage-node/server/internal.h"
 #include "tests/unit/server/harness.h"
 #include "tests/unit/server/late_store.h"
@@ -9,10 +11,12 @@
 
 static struct harness h;
 static struct late_store late;
+static bool descends;
 
 static int setup(void **state)
 {
     (void)state;
+    descends = false;
     harness_prepare(&h);
     h.other_type = QUO_MESSAGE_LISTED;
     h.mesh = harness_empty_mesh(); /* with hash trees, as in life */
@@ -52,7 +56,7 @@ static void ask(struct quo_slice after, uint16_t count_max, uint64_t deleted_ms,
     quo_put_u32(out + 16, PATIENCE_MS);
     const struct quo_msg_list message = {
         .ns = NS_LWW,
-        .kind = QUO_KIND_LWW,
+        .kind = QUO_KIND_LWW | (descends ? QUO_KIND_DESCENDING : 0),
         .entries = quo_slice(entries, (size_t)(out + 20 - entries)),
         .count_max = count_max,
         .after = after,
@@ -420,4 +424,64 @@ TEST(entries_that_come_while_it_reads_are_noticed)
     assert_int_equal(h.other_count, 1);
     assert_int_equal(last_other(&h)->listed.status, QUO_WRONG_EPOCH);
     late.lazy = false;
+}
+
+TEST(a_descending_page_includes_deletes)
+{
+    store(quo_slice_of("a"), 1, 0, 0);
+    store(quo_slice_of("b"), 2, QUO_RECORD_TOMBSTONE, 0);
+    store(quo_slice_of("c"), 3, 0, 0);
+    descends = true;
+    list(quo_slice_of(""), 2, START_MS, 1);
+    assert_string_equal(shown(), "cb");
+    assert_int_equal(last_other(&h)->listed.more, 1);
+    list(quo_slice_of("b"), 2, START_MS, 1);
+    assert_string_equal(shown(), "a");
+    assert_int_equal(last_other(&h)->listed.more, 0);
+}
+
+static enum quo_status list_under_an_entry_that_was_replaced(void)
+{
+    list(quo_slice_of(""), 1, START_MS, 1);
+    h.entry.epoch = 2;
+    store(quo_slice_of("a"), 1, 0, 0);
+    list(quo_slice_of(""), 1, START_MS, 1);
+    return last_other(&h)->listed.status;
+}
+
+TEST(what_it_remembers_of_its_partitions_ends_with_their_entries)
+{
+    assert_int_equal(list_under_an_entry_that_was_replaced(), QUO_WRONG_EPOCH);
+}
+
+TEST(otherwise_it_answers_for_an_entry_that_it_has_left)
+{
+    quo_mutant_planted = QUO_MUTANT_STALE_HOLDINGS;
+    assert_int_equal(list_under_an_entry_that_was_replaced(), QUO_OK);
+}
+
+/* The first partition catches up before the others. */
+static enum quo_status list_with_one_vote(void)
+{
+    struct quo_returning returning[PARTITIONS];
+    struct quo_voting voting = {.returning = returning}; /* This harness has no such task. */
+
+    list(quo_slice_of(""), 1, START_MS, 1);
+    h.server->background->voting = &voting;
+    quo_voting_stop_until_caught_up(h.server, QUO_LOSS_CLOCK);
+    h.server->background->voting = NULL;
+    h.server->partitions[0].has_forgotten = false;
+    list(quo_slice_of(""), 1, START_MS, 1);
+    return last_other(&h)->listed.status;
+}
+
+TEST(it_lists_nothing_while_any_partition_lacks_its_vote)
+{
+    assert_int_equal(list_with_one_vote(), QUO_BUSY);
+}
+
+TEST(it_does_if_it_remembers_that_all_had_theirs)
+{
+    quo_mutant_planted = QUO_MUTANT_HOLDINGS_KEEP_VOTE;
+    assert_int_equal(list_with_one_vote(), QUO_OK);
 }

@@ -2,9 +2,11 @@
  * that cannot be wrong, page by page, while deletes, late writes and refusals are about. */
 #include "tests/support/seeds.h"
 #include "tests/unit/service/fake.h"
+#include "tests/unit/service/mutants/needed.h"
 #include "tests/unit/xorshift.h"
 
 #include "proxy/listing/list.h"
+#include "proxy/service/nodes/cover.h"
 #include "proxy/service/state.h"
 #include "quorate/scan.h"
 #include "quorate/testpoints.h"
@@ -23,8 +25,10 @@ static uint32_t epochs[NODES]; /* in force there, of partition 0 */
 static uint64_t random_state;
 /* If not 0, pages that include deleted keys end after this many. */
 static uint16_t full_page_max;
-static int full_pages; /* how many of those were asked for */
-static uint8_t acks;   /* of the request */
+static int full_pages;     /* how many of those were asked for */
+static uint8_t acks;       /* of the request */
+static bool descends;      /* likewise */
+static bool refuses_reads; /* Nodes answer lists, but no reads of single keys. */
 
 static struct {
     int calls;
@@ -32,6 +36,7 @@ static struct {
     enum quo_status refusal;
     struct quo_receipt receipt;
     char keys[MANY][KEY_SIZE];
+    uint64_t versions[MANY]; /* by the number of the key; 0 if it is not shown */
     uint32_t count;
     bool more;
     uint8_t after[QUO_KEY_MAX];
@@ -68,6 +73,7 @@ static int setup(void **state)
             .replicas = {101 + p % NODES, 101 + (p + 1) % NODES, 101 + (p + 2) % NODES}};
     fake_start(&f, 0, 0);
     acks = 0;
+    descends = refuses_reads = false;
     full_page_max = 0;
     memset(held, 0, sizeof held);
     memset(refuses, 0, sizeof refuses);
@@ -124,7 +130,7 @@ static int by_name(const void *a, const void *b)
     char left[KEY_SIZE], right[KEY_SIZE];
     name_of(*(const int *)a, left);
     name_of(*(const int *)b, right);
-    return strcmp(left, right);
+    return descends ? strcmp(right, left) : strcmp(left, right);
 }
 
 static struct quo_slice put_record(uint64_t version, uint8_t bytes[100])
@@ -170,6 +176,7 @@ static void answer_list(const struct fake_frame *frame)
     uint32_t count = 0, passed = 0;
 
     assert_int_equal(quo_msg_list_decode(quo_slice(frame->body, frame->body_len), &asked), QUO_OK);
+    assert_int_equal((asked.kind & QUO_KIND_DESCENDING) != 0, descends);
     if (full_page_max > 0 && !passes_deleted(node, &asked)) {
         asked.count_max = full_page_max;
         full_pages++;
@@ -192,7 +199,7 @@ static void answer_list(const struct fake_frame *frame)
         char name[KEY_SIZE];
         const struct quo_slice key = name_of(order[i], name);
         if (held[node][order[i]] == 0 || !holds(node, order[i]) ||
-            quo_scan_key_compare(key, asked.after) <= 0 || key.len < asked.prefix.len ||
+            !quo_scan_key_follows(key, asked.after, descends) || key.len < asked.prefix.len ||
             !quo_slice_equal(quo_slice(key.data, asked.prefix.len), asked.prefix))
             continue;
         const bool is_passed = held[node][order[i]] % 2 == 1 && passes_deleted(node, &asked);
@@ -228,7 +235,7 @@ static void answer_query(const struct fake_frame *frame)
     if (asked.key.len == 1) /* It only brings the node a higher epoch, and needs no answer. */
         return;
     const uint64_t version = held[frame->peer][number_of(asked.key)];
-    if (refuses[frame->peer]) {
+    if (refuses[frame->peer] || refuses_reads) {
         reply.status = QUO_BUSY;
     } else if (version != 0) {
         reply.flags |= QUO_REPLY_VALUE;
@@ -288,6 +295,7 @@ static void take(void *context, const struct quo_list_answer *list)
     for (uint32_t i = 0; i < list->count; i++) {
         assert_true(got.count < MANY);
         memcpy(got.keys[got.count], list->keys[i].key.data, list->keys[i].key.len);
+        got.versions[number_of(list->keys[i].key)] = list->keys[i].changed.hlc;
         got.keys[got.count++][list->keys[i].key.len] = 0;
     }
     got.after_len = list->after.len;
@@ -304,10 +312,16 @@ static void submit_page(const char *prefix, uint32_t limit, enum quo_level level
         .after = quo_slice(got.after, got.after_len),
         .limit = limit,
         .acks = acks,
+        .is_descending = descends,
     };
     struct quo_job *job = NULL;
+    char why[256];
 
-    assert_int_equal(quo_scan_resolve(request.ns, &ask, &request.consistency, NULL, 0), QUO_OK);
+    assert_int_equal(level == QUO_LEVEL_STRONG
+                         ? quo_consistency_resolve(request.ns, &ask, false, &request.consistency,
+                                                   why, sizeof why)
+                         : quo_scan_resolve(request.ns, &ask, &request.consistency, NULL, 0),
+                     QUO_OK);
     assert_int_equal(quo_service_list_sorted(f.service, &request, 0, take, NULL, &job), QUO_OK);
     quo_service_run_queued(f.service);
 }
@@ -381,7 +395,9 @@ static bool try_history(uint64_t seed)
         const char *prefix = prefixes[draw(QUO_COUNT(prefixes))];
         memset(refuses, 0, sizeof refuses);
         refuses[draw(NODES)] = draw(3) == 0;
-        list_all(prefix, (uint32_t)(1 + draw(KEYS)), QUO_LEVEL_QUORUM);
+        descends = draw(3) == 0;
+        list_all(prefix, (uint32_t)(1 + draw(KEYS)),
+                 draw(3) == 0 ? QUO_LEVEL_STRONG : QUO_LEVEL_QUORUM);
         for (int i = 0; i < f.count; i++)
             free(f.frames[i].body);
         f.first = f.count = 0;
@@ -777,4 +793,110 @@ TEST(newer_entries_are_learnt)
     list_page("", 10, QUO_LEVEL_QUORUM);
     assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
     assert_int_equal(got.count, 1);
+}
+
+/* Partition 0 moves from node 2 to node 3, which leaves nodes 1 and 2 without its quorum. */
+static bool judges_covers_by_the_newest_entry(void)
+{
+    const bool nodes[QUO_NODES_MAX] = {false, true, true, false};
+    uint8_t bytes[QUO_ENTRY_SIZE_MAX];
+
+    f.map.partition_count = 1;
+    f.map.entries[0].epoch += 2;
+    quo_service_follow_map(f.service);
+    struct quo_entry moved = f.map.entries[0];
+    moved.epoch++;
+    moved.replicas[2] = 104;
+    assert_int_equal(quo_cover_min_partition_replicas(f.service, f.map.namespaces, 2, nodes), 2);
+    quo_routes_learn(&f.service->routes, &f.service->liveness, 0,
+                     quo_entry_encode_to_slice(&moved, bytes));
+    return quo_cover_min_partition_replicas(f.service, f.map.namespaces, 2, nodes) == 0;
+}
+
+TEST(a_summary_of_the_map_does_not_outlive_its_entries)
+{
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_STALE_COVER, judges_covers_by_the_newest_entry());
+}
+
+/* Strong listings */
+
+/* Gives the first `count` keys the version 10, and then `version` on one replica only. That is
+ * never the last node, which a listing leaves out if it can. */
+static void leave_writes_unfinished(int count, uint64_t version)
+{
+    memset(held, 0, sizeof held);
+    f.service->liveness.peers[NODES - 1].behind = true;
+    for (int number = 0; number < count; number++) {
+        const int first = holds(0, number) ? 0 : 1;
+        for (int node = 0; node < NODES; node++)
+            held[node][number] = !holds(node, number) ? 0 : node == first ? version : 10;
+    }
+}
+
+/* A write that a page shows must be on a write quorum by then, or a later read could miss it. */
+static bool shows_only_what_is_final(uint64_t version)
+{
+    const int need = f.map.namespaces[0].ws;
+    int shown = 0, finished = 0;
+
+    leave_writes_unfinished(MANY, version);
+    list_all("", MANY, QUO_LEVEL_STRONG);
+    assert_int_equal(got.receipt.level, QUO_LEVEL_STRONG);
+    for (int number = 0; number < MANY; number++) {
+        int copies = 0;
+        if (got.versions[number] == 10)
+            continue;
+        assert_int_equal(got.versions[number], version % 2 == 1 ? 0 : version);
+        for (int node = 0; node < NODES; node++)
+            copies += held[node][number] == version;
+        shown++;
+        finished += copies >= need;
+    }
+    assert_true(shown > 0);
+    return finished == shown;
+}
+
+TEST(a_strong_page_finishes_the_writes_that_it_shows)
+{
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_STRONG_LIST_UNPROVEN, shows_only_what_is_final(12));
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_STRONG_LIST_SKIPS_DELETES, shows_only_what_is_final(13));
+    f.map.namespaces[0].rs = 1;
+    f.map.namespaces[0].ws = 3;
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_STRONG_LIST_OF_RS, shows_only_what_is_final(13));
+}
+
+static bool fails_with_its_reads(void)
+{
+    leave_writes_unfinished(KEYS, 12);
+    refuses_reads = true;
+    memset(&got, 0, sizeof got);
+    list_page("", KEYS, QUO_LEVEL_STRONG);
+    return got.calls == 1 && got.verdict != QUO_VERDICT_FOUND;
+}
+
+TEST(a_key_that_cannot_be_read_is_not_taken_for_absent)
+{
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_STRONG_LIST_KEEPS_FAILED_ROUND, fails_with_its_reads());
+}
+
+static bool is_new_unless_last(struct quo_transport *transport, uint64_t peer, uint32_t version)
+{
+    (void)transport;
+    return peer != NODES - 1 || version < QUO_PROTOCOL_STATEMENTS;
+}
+
+static bool is_refused_beside_an_older_node(enum quo_level level)
+{
+    f.service->node_knows = is_new_unless_last;
+    memset(&got, 0, sizeof got);
+    return list_page("", 10, level) == 0 && got.refusal == QUO_UNSUPPORTED;
+}
+
+TEST(strong_and_descending_listings_wait_for_the_upgrade_of_all_nodes)
+{
+    assert_false(is_refused_beside_an_older_node(QUO_LEVEL_QUORUM));
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_LIST_OF_OLDER_NODES,
+                        is_refused_beside_an_older_node(QUO_LEVEL_STRONG));
+    descends = true;
+    assert_true(is_refused_beside_an_older_node(QUO_LEVEL_EVENTUAL));
 }

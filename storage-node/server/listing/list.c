@@ -1,5 +1,5 @@
-/* Answers LIST with the first keys of a namespace across all partitions of this node, sorted
- * bytewise, and NAMES with the names of its timelines, counters or sets.
+/* Answers LIST with the first or last keys of a namespace across all partitions of this node,
+ * sorted bytewise, and NAMES with the names of its timelines, counters or sets.
  *
  * One request replaces one per partition, so it is answered only if all of those could be: the node
  * must vote in each partition, and have exactly the entries that the proxy uses. For a snapshot,
@@ -21,15 +21,15 @@ struct quo_key_list {
     struct quo_server *server;
     uint64_t peer, id, entries;
     uint64_t expires_us; /* when the proxy's timeout ends */
-    uint64_t judged_at;  /* server->adoptions when the digests last matched */
     uint32_t ns, value_max;
     uint8_t kind;
+    bool is_descending;
     struct quo_snapshot *snapshot; /* NULL to read current data */
     struct quo_range range;
     uint64_t now_ms;            /* LIST omits keys that are gone by this time; 0 omits none */
     struct quo_passing passing; /* used only if `now_ms` is set */
     struct quo_range_names names;
-    uint8_t *heads;                 /* a storage key prefix for each partition */
+    struct quo_holding *holding;    /* It has the partitions that are read. */
     struct quo_hidden_keys *hidden; /* It is NULL unless the proxy has asked for them. */
     uint8_t lo[QUO_KEY_MAX + 1], hi[QUO_KEY_MAX + 1];
     /* To read again, `kind` is the message's type, `key` its body, and `version` its snapshot. */
@@ -44,29 +44,26 @@ static void send_list_reply(struct quo_server *server, uint64_t peer, uint64_t i
         quo_count(&server->stats.dropped, 1);
 }
 
-static bool holds_partition(const struct quo_server *server, uint32_t partition,
-                            const struct quo_namespace *ns)
+static uint16_t partition_at(const struct quo_holding *holding, uint32_t index)
 {
-    const struct quo_entry *entry = &server->partitions[partition].entry;
-
-    return quo_entry_has_replica_in_first_n(entry, server->replica,
-                                            quo_entry_count_holders(entry, ns));
+    return quo_get_u16(holding->heads + (size_t)index * QUO_STORAGE_KEY_PREFIX);
 }
 
 /* Refuses with WRONG_EPOCH and this node's entries, so that the proxy can update its own. */
 static void reply_wrong_epoch(struct quo_server *server, const struct quo_key_list *list,
-                              const struct quo_namespace *ns)
+                              const struct quo_holding *holding)
 {
     uint8_t *entries = malloc(QUO_LIST_ENTRIES_MAX);
     size_t len = 0;
 
-    for (uint32_t i = 0; entries != NULL && i < server->partition_count; i++) {
-        const struct quo_entry *entry = &server->partitions[i].entry;
+    for (uint32_t i = 0; entries != NULL && i < holding->count; i++) {
+        const uint16_t partition = partition_at(holding, i);
+        const struct quo_entry *entry = &server->partitions[partition].entry;
         const size_t size = PARTITION_SIZE + quo_entry_encoded_size(entry);
-        if (!holds_partition(server, i, ns) || 1 + size > QUO_LIST_ENTRIES_MAX - len)
+        if (1 + size > QUO_LIST_ENTRIES_MAX - len)
             continue;
         entries[len] = (uint8_t)size;
-        quo_put_u16(entries + len + 1, (uint16_t)i);
+        quo_put_u16(entries + len + 1, partition);
         quo_entry_encode(entry, entries + len + 1 + PARTITION_SIZE);
         len += 1 + size;
     }
@@ -86,53 +83,55 @@ static bool votes_in_partition(const struct quo_server *server, uint64_t peer, u
     return quo_partition_may_answer_request(server, &query);
 }
 
+/* Once the partitions are settled, the first one speaks for all: whatever else can take their votes
+ * away concerns the whole node. */
 static enum quo_status check_partitions_listable(const struct quo_server *server,
                                                  const struct quo_key_list *list,
-                                                 const struct quo_namespace *ns)
+                                                 struct quo_holding *holding)
 {
-    const bool is_judged = list->judged_at == server->adoptions;
-    uint64_t digest = 0;
+    const uint32_t count = holding->is_settled ? QUO_MIN(holding->count, 1u) : holding->count;
+    bool is_settled = true;
 
     if (!server->serving)
         return QUO_BUSY;
     if (server->holes != NULL && !QUO_MUTANT(LOST_IS_ABSENT))
         return QUO_CORRUPT;
-    for (uint32_t i = 0; i < server->partition_count; i++) {
-        const struct quo_entry *entry = &server->partitions[i].entry;
-        if (!holds_partition(server, i, ns))
-            continue;
-        if (!votes_in_partition(server, list->peer, i))
+    for (uint32_t i = 0; i < count; i++) {
+        const uint16_t partition = partition_at(holding, i);
+        if (!votes_in_partition(server, list->peer, partition))
             return QUO_BUSY;
         /* Unlike BUSY, this tells the proxy that it is worth asking again in a moment. */
-        if (server->partitions[i].adopting != NULL)
+        if (server->partitions[partition].adopting != NULL)
             return QUO_WRONG_EPOCH;
-        if (!is_judged)
-            digest = quo_entry_add_to_digest(digest, (uint16_t)i, entry);
+        is_settled &= !server->partitions[partition].has_forgotten;
     }
-    const bool is_same = is_judged || digest == list->entries;
-    return is_same || QUO_MUTANT(LIST_OF_ANY_EPOCH) ? QUO_OK : QUO_WRONG_EPOCH;
+    holding->is_settled = is_settled;
+    return holding->entries == list->entries || QUO_MUTANT(LIST_OF_ANY_EPOCH) ? QUO_OK
+                                                                              : QUO_WRONG_EPOCH;
 }
 
-/* Returns false when it was refused and answered. */
-static bool admit_or_refuse_list(struct quo_server *server, struct quo_key_list *list)
+/* Returns the partitions to read, borrowed as from quo_holdings_find, or NULL if the request was
+ * refused and answered. */
+static struct quo_holding *admit_or_refuse_list(struct quo_server *server,
+                                                const struct quo_key_list *list)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, list->ns);
     enum quo_status status = quo_replica_kind(ns, list->kind, QUO_OP_QUERY);
+    struct quo_holding *holding = NULL;
 
     if (status == QUO_OK)
         status = quo_request_check_removed(server, list->peer, ns, list->kind);
+    if (status == QUO_OK && (holding = quo_holdings_find(server, list->ns, list->snapshot)) == NULL)
+        status = QUO_BUSY;
     if (status == QUO_OK && list->snapshot == NULL)
-        status = check_partitions_listable(server, list, ns);
+        status = check_partitions_listable(server, list, holding);
     else if (status == QUO_OK && !quo_snapshot_has_namespace(server, list->snapshot, ns))
         status = QUO_GONE;
-    if (status == QUO_OK)
-        list->judged_at = server->adoptions;
-    else if (status == QUO_WRONG_EPOCH)
-        reply_wrong_epoch(server, list, ns);
-    else
-        send_list_reply(server, list->peer, list->id,
-                        &(struct quo_msg_listed){.status = (uint8_t)status});
-    return status == QUO_OK;
+    if (status == QUO_WRONG_EPOCH && holding != NULL)
+        reply_wrong_epoch(server, list, holding);
+    else if (status != QUO_OK)
+        quo_list_refuse_request(server, list->peer, list->id, status);
+    return status == QUO_OK ? holding : NULL;
 }
 
 bool quo_list_admit_changes_request(struct quo_server *server, uint64_t peer, uint64_t id,
@@ -142,12 +141,11 @@ bool quo_list_admit_changes_request(struct quo_server *server, uint64_t peer, ui
     struct quo_key_list list = {.peer = peer,
                                 .id = id,
                                 .entries = entries,
-                                .judged_at = UINT64_MAX,
                                 .ns = asked->ns,
                                 .kind = asked->kind,
                                 .snapshot = snapshot};
 
-    return admit_or_refuse_list(server, &list);
+    return admit_or_refuse_list(server, &list) != NULL;
 }
 
 /* Answering */
@@ -190,7 +188,7 @@ static void free_list_request(struct quo_key_list *list)
     server->store->ops->range_release(server->store, &list->range);
     quo_snapshot_release(server, list->snapshot);
     quo_hidden_keys_free(server, list->hidden);
-    free(list->heads);
+    quo_holding_release(list->holding);
     free(list);
 }
 
@@ -206,7 +204,7 @@ static void on_range_read(struct quo_load *load)
                         &(struct quo_msg_listed){.status = load->status == QUO_NO_MEMORY
                                                                ? QUO_BUSY
                                                                : (uint8_t)load->status});
-    else if (admit_or_refuse_list(server, list)) { /* entries may have changed meanwhile */
+    else if (admit_or_refuse_list(server, list) != NULL) { /* entries may have changed meanwhile */
         if (list->now_ms != 0)
             quo_live_scan_update_index(server, &list->passing);
         send_listed_keys(list);
@@ -215,29 +213,6 @@ static void on_range_read(struct quo_load *load)
 }
 
 /* Reading */
-
-/* Builds a head for each partition to read, and returns how many. The caller frees *ret. */
-static uint32_t make_partition_prefixes(const struct quo_key_list *list, uint8_t **ret)
-{
-    const struct quo_server *server = list->server;
-    const uint32_t ns_id = list->ns;
-    const struct quo_namespace *ns = quo_request_namespace(server, ns_id);
-    uint32_t count = 0;
-
-    *ret = malloc((size_t)server->partition_count * QUO_STORAGE_KEY_PREFIX);
-    for (uint32_t i = 0; *ret != NULL && i < server->partition_count; i++) {
-        uint8_t *head = *ret + (size_t)count * QUO_STORAGE_KEY_PREFIX;
-        if (list->snapshot != NULL
-                ? !quo_snapshot_is_node_in_read_set(
-                      list->snapshot, i, quo_entry_count_holders(&server->partitions[i].entry, ns))
-                : !holds_partition(server, i, ns))
-            continue;
-        quo_put_u16(head, (uint16_t)i);
-        quo_put_u32(head + 2, ns_id);
-        count++;
-    }
-    return count;
-}
 
 /* The first key past those with the prefix; empty: there is none. */
 static struct quo_slice prefix_upper_bound(struct quo_slice prefix, uint8_t *out)
@@ -263,21 +238,24 @@ static bool may_record_be_live(const struct quo_range_names *names, struct quo_s
            quo_live_scan_is_record_live(value, names->now_ms);
 }
 
-static void start_range_read(struct quo_key_list *list, const struct quo_msg_list *message,
-                             uint32_t heads)
+static void start_range_read(struct quo_key_list *list, const struct quo_msg_list *message)
 {
     struct quo_server *server = list->server;
-    const struct quo_slice from = message->after.len > 0 ? message->after : message->prefix;
+    const bool moves_lo = message->after.len > 0 && !list->is_descending;
+    const bool moves_hi = message->after.len > 0 && list->is_descending;
+    const struct quo_slice from = moves_lo ? message->after : message->prefix;
 
     quo_slice_copy(list->lo, from);
     list->lo[from.len] = 0; /* `after` plus a 0 is the next possible key */
     list->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = on_range_read, .context = list},
-        .lo = quo_slice(list->lo, from.len + (message->after.len > 0)),
-        .hi = prefix_upper_bound(message->prefix, list->hi),
+        .lo = quo_slice(list->lo, from.len + moves_lo),
+        .hi = moves_hi ? quo_slice_copy(list->hi, message->after)
+                       : prefix_upper_bound(message->prefix, list->hi),
+        .is_descending = list->is_descending,
         .snapshot = list->snapshot != NULL ? list->snapshot->of : NULL,
-        .heads = list->heads,
-        .head_count = heads,
+        .heads = list->holding->heads,
+        .head_count = list->holding->count,
         .head_len = QUO_STORAGE_KEY_PREFIX,
         .may_use_index = true,
         .count_max = message->count_max,
@@ -289,7 +267,7 @@ static void start_range_read(struct quo_key_list *list, const struct quo_msg_lis
     if (list->now_ms != 0) {
         quo_live_scan_begin(server, &list->passing,
                             (struct quo_passing_place){list->ns, QUO_PASSING_EVERYWHERE},
-                            &list->range, list->now_ms);
+                            &list->range, list->holding->heads_digest, list->now_ms);
         list->passing.is_first_page = message->after.len == 0;
     }
     server->store->ops->range(server->store, &list->range);
@@ -349,23 +327,26 @@ static bool admit_and_start_list(struct quo_server *server, const struct quo_dat
     list->snapshot = snapshot;
     list->expires_us =
         quo_mono_us(server->env) + read_proxy_timeout_ms(message->entries) * UINT64_C(1000);
-    list->judged_at = UINT64_MAX; /* not checked yet */
     list->entries = find_replica_digest_or_clock(message->entries, server->replica);
     list->ns = message->ns;
-    list->kind = message->kind;
+    list->is_descending = names->is_there == NULL && (message->kind & QUO_KIND_DESCENDING) != 0;
+    list->kind =
+        list->is_descending ? message->kind & (uint8_t)~QUO_KIND_DESCENDING : message->kind;
     list->value_max = QUO_MIN(message->value_max, QUO_SCAN_BYTES_MAX);
     list->names = *names;
-    list->heads = NULL;
-    list->now_ms = names->is_there == NULL ? find_replica_digest_or_clock(message->entries, 0) : 0;
-    if (!admit_or_refuse_list(server, list)) {
+    list->now_ms = names->is_there == NULL && !list->is_descending
+                       ? find_replica_digest_or_clock(message->entries, 0)
+                       : 0;
+    if ((list->holding = admit_or_refuse_list(server, list)) == NULL) {
         free(list);
         return false;
     }
-    const uint32_t heads = make_partition_prefixes(list, &list->heads);
-    const struct quo_page_bounds bounds = {
-        {list->ns, QUO_PASSING_EVERYWHERE}, message->prefix, message->after, message->count_max};
-    if (list->heads == NULL || !quo_hidden_keys_begin(server, list->kind, &bounds, &list->hidden)) {
-        free(list->heads);
+    const struct quo_page_bounds bounds = {.place = {list->ns, QUO_PASSING_EVERYWHERE},
+                                           .prefix = message->prefix,
+                                           .after = message->after,
+                                           .count_max = message->count_max,
+                                           .is_descending = list->is_descending};
+    if (!quo_hidden_keys_begin(server, list->kind, &bounds, &list->hidden)) {
         free(list);
         quo_list_refuse_request(server, peer, id, QUO_BUSY);
         return false;
@@ -373,7 +354,8 @@ static bool admit_and_start_list(struct quo_server *server, const struct quo_dat
     list->next = server->lists;
     server->lists = list;
     server->list_count++;
-    start_range_read(list, message, heads);
+    list->holding->refs++;
+    start_range_read(list, message);
     return true;
 }
 
@@ -487,6 +469,7 @@ void quo_lists_free(struct quo_server *server)
         next = list->next;
         free_list_request(list);
     }
+    quo_holdings_forget(&server->holdings);
     quo_live_index_free(server->live_index);
     server->live_index = NULL;
 }

@@ -1,0 +1,186 @@
+#!/usr/bin/env python3
+# labels: integration sanitized
+"""Strong and descending listings, with which an account's last payments are one request."""
+import json
+import unittest
+import urllib.parse
+
+import releases
+from chance import drawn
+from client import new_key
+from cluster import BIN, Cluster, Threads, wait_until
+from traffic.batches import AtomicTest, BatchTest, add
+
+CHANCE = drawn("statements")
+
+
+def read_page(client, namespace="bank", headers=None, **query):
+    return client.request("GET", f"/v1/kv/{namespace}?{urllib.parse.urlencode(query)}",
+                          headers=headers)
+
+
+def keys_of(answer):
+    assert answer.status == 200, answer
+    return [urllib.parse.unquote_to_bytes(one["key"]) for one in answer.json["keys"]]
+
+
+def read_all(client, namespace="bank", **query):
+    """Follows the links to the last page, and returns the keys."""
+    answer, keys = read_page(client, namespace, **query), []
+    while link := answer.headers.get("Link"):
+        keys += keys_of(answer)
+        answer = client.request("GET", link[1:link.index(">")])
+    return keys + keys_of(answer)
+
+
+class Descending(BatchTest):
+    def write_keys(self, namespace):
+        """Returns the keys that are left, sorted. Others lie around them, or are deleted."""
+        prefix = self.prefix.encode() + b"\xff"
+        keys = sorted({prefix + bytes(CHANCE.choices([0, 1, 97, 255], k=CHANCE.randrange(5)))
+                       for _ in range(60)})
+        for key in *keys, prefix[:-1] + b"\xfe\xff", prefix[:-2] + b".":
+            self.assertEqual(self.client.put(key, b"x", "level=all", namespace).status, 204)
+        for key in keys[1::3]:
+            self.assertEqual(self.client.delete(key, "level=all", namespace).status, 204)
+        return prefix, [key for key in keys if key not in keys[1::3]]
+
+    def test_pages_are_those_of_the_ascending_listing_backwards(self):
+        for namespace in "default", "bank", "cache":
+            prefix, keys = self.write_keys(namespace)
+            for level in "eventual", "session", "quorum", "strong", "all":
+                query = {"prefix": prefix, "level": level, "limit": CHANCE.choice([1, 7, 1000])}
+                with self.subTest(namespace=namespace, **query):
+                    self.assertEqual(read_all(self.client, namespace, order="key", **query), keys)
+                    self.assertEqual(read_all(self.client, namespace, order="key-desc", **query),
+                                     keys[::-1])
+            for before in CHANCE.choice(keys), CHANCE.choice(keys) + b"a", prefix, b"\xff":
+                self.assertEqual(
+                    read_all(self.client, namespace, prefix=prefix, order="key-desc", limit=5,
+                             before=before), [key for key in keys[::-1] if key < before])
+            everything = read_all(self.client, namespace, order="key")
+            self.assertEqual(read_all(self.client, namespace, order="key-desc"), everything[::-1])
+
+    def test_a_snapshot_descends_too(self):
+        self.one("put", self.prefix + "a", value="")
+        snapshot = self.client.request("POST", "/v1/snapshots").json["id"]
+        self.one("put", self.prefix + "b", value="")
+        self.assertEqual(read_all(self.client, "default", prefix=self.prefix, order="key-desc",
+                                  snapshot=snapshot), [f"{self.prefix}a".encode()])
+
+    def test_waiters_in_both_directions_get_their_own_pages(self):
+        self.one("put", self.prefix + "m", value="")
+        found = {}
+
+        def follow(number):
+            client, order = self.cluster.client(), ("key", "key-desc")[number]
+            query = {"prefix": self.prefix, "order": order, "level": "strong", "limit": 1}
+            page = read_page(client, "default", **query)
+            while keys_of(page) == [f"{self.prefix}m".encode()]:
+                later = read_page(client, "default", {"If-None-Match": page.headers["ETag"]},
+                                  wait="5s", **query)
+                page = page if later.status == 304 else later
+            found[order] = keys_of(page)[0][-1:]
+
+        with Threads(follow, 2):
+            proxy = self.cluster.proxies[0]
+            wait_until(lambda: proxy.metric("quo_http_requests_waiting") >= 3, 30, "both wait")
+            self.lines(*(self.line("put", self.prefix + name, value="") for name in "az"))
+        self.assertEqual(found, {"key": b"a", "key-desc": b"z"})
+
+    def test_what_cannot_go_together_is_refused_with_advice(self):
+        self.lines(*(self.line("put", self.prefix + name, value="") for name in "ab"))
+        up, down = (read_page(self.client, "default", prefix=self.prefix, order=order,
+                              limit=1).json["cursor"] for order in ("key", "key-desc"))
+        snapshot = self.client.request("POST", "/v1/snapshots").json["id"]
+        for query, slug, advice in (
+                ({"order": "down"}, "bad-query", "key-desc"),
+                ({"before": "z"}, "bad-query", "add order=key-desc"),
+                ({"order": "key-desc", "after": "a"}, "bad-query", "use before"),
+                ({"order": "key-desc", "before": "!"}, "bad-query", "before all keys"),
+                ({"order": "key-desc", "partitions": 0}, "bad-query", "sorted"),
+                ({"order": "key-desc", "cursor": up}, "bad-cursor", "without order=key-desc"),
+                ({"cursor": down}, "bad-cursor", "with order=key-desc"),
+                ({"order": "key-desc", "cursor": down, "before": "z"}, "bad-cursor", "leave one"),
+                ({"level": "strong", "else": "eventual"}, "bad-consistency", "level quorum"),
+                ({"level": "strong", "partitions": 0}, "bad-consistency", "level quorum"),
+                ({"level": "strong", "snapshot": snapshot}, "bad-consistency", "snapshot")):
+            with self.subTest(**query):
+                answer = read_page(self.client, "default", prefix=self.prefix, **query)
+                self.assertEqual((answer.status, answer.slug), (400, slug), answer)
+                self.assertIn(advice, answer.problem["detail"])
+
+
+class DescendingInMemory(Descending):
+    options = {"node_settings": 'engine = "memory";'}
+
+
+class Statements(AtomicTest):
+    options = {"proxies": 2}
+
+    def pay(self, client, name):
+        """Pays 1 as the manual says, with a numbered entry that has the running balance."""
+        while True:
+            page = read_page(client, prefix=f"{self.prefix}entry/", order="key-desc",
+                             level="strong", limit=1, values="bytes")
+            self.assertEqual(page.receipt["level"], "strong")
+            balance = 1 + sum(int(one["value"]) for one in page.json["keys"])
+            answer = self.send(
+                {"op": "put", "ns": "bank", "key": f"{self.prefix}entry/{balance:06}",
+                 "value": str(balance), "if-none-match": "*"},
+                add(f"{self.prefix}account", 1), add(f"{self.prefix}{name}", -1), client=client)
+            if answer.status != 412:
+                self.assertEqual(answer.status, 200, answer)
+                return
+
+    def test_a_statement_has_every_payment_that_the_balance_has_shown(self):
+        def pay_often(number):
+            client = self.cluster.client(number)
+            for _ in range(20):
+                self.pay(client, f"payer-{number}")
+
+        self.client.put(f"{self.prefix}account", b"0")
+        with Threads(pay_often, 2) as payers:
+            balance = 0
+            while balance < 40 and not payers.problems:
+                balance = self.balance(f"{self.prefix}account")
+                numbers = [int(key[-6:]) for key in keys_of(read_page(
+                    self.client, prefix=f"{self.prefix}entry/", order="key-desc", level="strong",
+                    limit=20))]
+                earlier = [number for number in numbers if number <= balance]
+                room = 20 - (len(numbers) - len(earlier))
+                self.assertEqual(earlier, list(range(balance, 0, -1))[:room])
+
+    def test_it_needs_a_quorum_and_no_more(self):
+        self.done(add(self.prefix, 1))
+        query = {"prefix": self.prefix, "level": "strong"}
+        self.cluster.nodes[0].kill()
+        self.addCleanup(self.cluster.nodes[0].start)
+        self.assertEqual(keys_of(read_page(self.client, **query)), [self.prefix.encode()])
+        self.cluster.nodes[1].kill()
+        self.addCleanup(self.cluster.nodes[1].start)
+        self.assertIn(read_page(self.client, **query).status, (503, 504))
+
+
+class BesideOlderNodes(unittest.TestCase):
+    def test_both_wait_for_the_last_node(self):
+        with Cluster(programs=releases.build("0.8.0")) as cluster:
+            client = cluster.client(contract=None)
+            lines = "\n".join(json.dumps(add(key, 1)) for key in "ab")
+            self.assertEqual(client.request("POST", "/v1/batch?atomic=1", lines, new_key()).status,
+                             200)
+            for process in cluster.proxies + cluster.nodes:
+                self.assertEqual(process.terminate(), 0)
+                process.programs = BIN
+                process.start()
+                cluster.wait_for_links()
+                client = cluster.client()
+                self.assertEqual(read_all(client, order="key"), [b"a", b"b"])
+                pages = read_page(client, order="key-desc"), read_page(client, level="strong")
+                if process is not cluster.nodes[-1]:
+                    self.assertEqual([page.slug for page in pages], ["release-too-old"] * 2)
+            self.assertEqual(list(map(keys_of, pages)), [[b"b", b"a"], [b"a", b"b"]])
+
+
+if __name__ == "__main__":
+    unittest.main()
