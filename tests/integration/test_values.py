@@ -123,6 +123,8 @@ class Values(unittest.TestCase):
                             headers={"Content-Type": "application/x-ndjson"})
         self.assertEqual(self.run_it("ls", "default/many/").stdout.decode().split(),
                          [f"default/{key}" for key in keys])
+        self.assertEqual(self.run_it("ls", "default/many/", "--reverse", "--level", "strong")
+                         .stdout.decode().split(), [f"default/{key}" for key in reversed(keys)])
         self.assertEqual(self.run_it("watch", "--prefix", "default/many/", "--level", "all",
                                      "--limit", "1001").stdout.count(b"\n"), 1001)
         self.watch_many(keys)

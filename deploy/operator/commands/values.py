@@ -33,8 +33,8 @@ def read_status(text: str) -> int:
 OPTIONS: Dict[str, Dict[str, Any]] = {
     "--prefix": {"action": "store_true", "help": "all keys that begin with KEY"},
     "--level": {"choices": LEVELS, "metavar": "LEVEL",
-                "help": f"{', '.join(LEVELS)}; default: that of the namespace. Writes refuse "
-                        "bounded, and listings refuse bounded and strong"},
+                "help": f"{', '.join(LEVELS)}; default: that of the namespace. Writes and "
+                        "listings refuse bounded"},
     "-r": {"metavar": "NUMBER", "type": int, "help": "wait for this many replicas to answer"},
     "-w": {"metavar": "NUMBER", "type": int, "help": "wait for this many replicas to confirm"},
     "--max-stale": {"metavar": "DURATION", "help": "for level bounded, such as 500ms"},
@@ -91,8 +91,9 @@ def register(subparsers) -> None:
                             help=OPTIONS.get(f"--{what}", {"help": f"KEY names a {what}"})["help"])
     delete.add_argument("--keep", type=int, metavar="NUMBER", help="leave the newest entries")
     delete.add_argument("--before", metavar="ID", help="only entries older than this one")
-    add("ls", run_ls, "list keys, sorted", "Without an argument it lists the namespaces.",
-        "--limit --json -r", metavar="NAMESPACE/PREFIX", nargs="?")
+    listing = add("ls", run_ls, "list keys, sorted", "Without an argument it lists the namespaces.",
+                  "--limit --json -r", metavar="NAMESPACE/PREFIX", nargs="?")
+    listing.add_argument("--reverse", action="store_true", help="begin at the end")
     add("watch", run_watch, "print a key, and again whenever it changes",
         "It shows the newest state, not every step, and continues after outages.",
         "--prefix --max-stale --limit --json -r")
@@ -147,7 +148,8 @@ def read_key(client: Client, args: argparse.Namespace, name: bytes) -> Key:
 def read_page(client: Client, args: argparse.Namespace, **query: Any) -> Any:
     namespace, prefix = split_prefix(args.name)
     path = f"/v1/kv/{urllib.parse.quote(os.fsencode(namespace), safe='')}"
-    answer = ask(client, args, "GET", path, prefix=prefix, order="key", **query)
+    order = "key-desc" if getattr(args, "reverse", False) else "key"
+    answer = ask(client, args, "GET", path, prefix=prefix, order=order, **query)
     return client.document(path, answer)
 
 
@@ -309,7 +311,8 @@ def run_del(client: Client, args: argparse.Namespace) -> int:
 def run_ls(client: Client, args: argparse.Namespace) -> int:
     limit = read_limit(args)
     if args.name is None:
-        for namespace in client.get("/v1/namespaces")["namespaces"][:limit]:
+        namespaces = client.get("/v1/namespaces")["namespaces"]
+        for namespace in namespaces[::-1 if args.reverse else 1][:limit]:
             print(dump(namespace) if args.json else f"{printable(namespace['name'])}/")
         return 0
     for key in islice(list_keys(client, args, limit=limit), limit):

@@ -338,6 +338,19 @@ cases:
     - {items: [bank, $k], after: "${k}00003", limit: 1, gives: [["${k}00004", "00004"]]}
     - {items: [bank, $k], after: "${k}00010", gives: [["${k}00011", "00011"]]}
     - {items: [bank, $k], after: "${k}00011", limit: 5, gives: []}
+    - {keys: [bank, $k], order: key-desc, level: strong, limit: 2, gives: ["${k}00011", "${k}00010"], receipt: {level: strong}}
+    - {items: [bank, $k], order: key-desc, before: "${k}00005", limit: 2, gives: [["${k}00004", "00004"], ["${k}00002", "00002"]]}
+    - {keys: [bank, $k], order: key-desc, before: "${k}00001", gives: ["${k}00000"]}
+    - {keys: [bank, $k], order: backwards, raises: TypeError}
+    - {keys: [bank, $k], before: "${k}00005", raises: TypeError}
+    - {items: [bank, $k], order: key-desc, after: "${k}00005", raises: TypeError}
+
+  a descending listing goes on below its first page:
+    steps:
+    - {batch: [!each [1003, !line {put: [bank, $k$i, ""]}]]}
+    - {keys: [bank, $k], order: key-desc, before: "${k}01002", as: keys}
+    - {member: [$keys, 0], gives: "${k}01001"}
+    - {member: [$keys, 1001], gives: "${k}00000"}
 
   lines in the library's spelling:
     in: *all

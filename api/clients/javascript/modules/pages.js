@@ -19,8 +19,10 @@ export async function* readPages(sender, first, call, cursor = 'cursor') {
             return;
         request = { ...request, query: { ...request.query, [cursor]: page[cursor] } };
         // A listing's cursor takes the place of the key at which it began.
-        if (!page.entries)
+        if (!page.entries) {
             delete request.query.after;
+            delete request.query.before;
+        }
     }
 }
 

@@ -161,11 +161,14 @@ class Quorate:
     def keys(self, namespace: str, prefix: Key = "", *, after: Optional[Key] = None,
              limit: Optional[int] = None, level: Optional[str] = None,
              snapshot: Optional[str] = None, timeout: Optional[float] = None,
-             on_receipt: OnReceipt = None) -> Iterator[str]:
-        """Yields the keys that begin with the prefix. With `after` or `limit` they are sorted, and
-        follow the key `after`. The timeout is for each page. Bytes that are not UTF-8 become
-        surrogates, as in file names, and such a key can be used as it is."""
-        listing = _as_of(snapshot, _listing(namespace, prefix, level, **_paging(after, limit)))
+             on_receipt: OnReceipt = None, order: Optional[str] = None,
+             before: Optional[Key] = None) -> Iterator[str]:
+        """Yields the keys that begin with the prefix. With `after`, `limit` or `order` they are
+        sorted, and follow the key `after`. With order="key-desc" they descend, from below the key
+        `before`. The timeout is for each page. Bytes that are not UTF-8 become surrogates, as in
+        file names, and such a key can be used as it is."""
+        paging = _paging(after, before, limit, order)
+        listing = _as_of(snapshot, _listing(namespace, prefix, level, **paging))
         pages = _pages(self._sender, listing, self._sender.begin(timeout, on_receipt))
         yield from itertools.islice(
             (_key_of_row(row) for _, _, page in pages for row in page["keys"]), _limit(limit))
@@ -173,9 +176,11 @@ class Quorate:
     def items(self, namespace: str, prefix: Key = "", *, after: Optional[Key] = None,
               limit: Optional[int] = None, level: Optional[str] = None,
               snapshot: Optional[str] = None, timeout: Optional[float] = None,
-              on_receipt: OnReceipt = None) -> Iterator[Tuple[str, Value]]:
+              on_receipt: OnReceipt = None, order: Optional[str] = None,
+              before: Optional[Key] = None) -> Iterator[Tuple[str, Value]]:
         """Yields the keys that begin with the prefix, sorted, with their values. See keys()."""
-        listing = _listing(namespace, prefix, level, values="bytes", **_paging(after, limit))
+        paging = _paging(after, before, limit, order)
+        listing = _listing(namespace, prefix, level, values="bytes", **paging)
         call = self._sender.begin(timeout, on_receipt)
         found = _items(self._sender, _as_of(snapshot, listing), call)
         yield from itertools.islice(found, _limit(limit))

@@ -28,6 +28,7 @@ def _pages(sender: _Sender, request: _Request, call: _Call, cursor: str = "curso
         # A listing's cursor takes the place of the key at which it began.
         if "entries" not in page:
             query.pop("after", None)
+            query.pop("before", None)
         request = dataclasses.replace(request, query=query)
 
 
