@@ -4,15 +4,17 @@
 #include "proxy/service/state.h"
 #include "sim.h"
 
-/* Returns the cost of the small requests that could begin now. This fills the windows. */
-static uint64_t admit_crowd(struct quo_windows *windows, uint16_t flow, uint64_t now_us)
+/* Returns the cost of the small requests that could begin now. This fills the windows, in steps of
+ * half of what would fit, so that no step hides a small difference. */
+static uint64_t admit_crowd(struct quo_windows *windows, uint64_t now_us)
 {
-    struct quo_fair_item item = {.flow = flow, .weight = 1, .cost = QUO_COST_SMALL_MAX};
     uint64_t admitted = 0;
 
-    for (; item.cost > 0; item.cost /= 2) {
-        for (; quo_windows_have_room(windows, &item, now_us); admitted += item.cost)
-            quo_windows_reserve_room(windows, &item);
+    for (uint32_t cost = QUO_COST_SMALL_MAX; cost > 1; cost /= 2) {
+        const struct quo_fair_item whole = {.weight = 1, .cost = cost};
+        const struct quo_fair_item half = {.weight = 1, .cost = cost / 2};
+        for (; quo_windows_have_room(windows, &whole, now_us); admitted += half.cost)
+            quo_windows_reserve_room(windows, &half);
     }
     return admitted;
 }
@@ -44,7 +46,7 @@ void sim_background_judge(const struct sim_process *proxy)
         return;
     real = alone = service->windows;
     keep_clients_only(&alone, service);
-    if (admit_crowd(&real, 0, now_us) < admit_crowd(&alone, 0, now_us))
+    if (admit_crowd(&real, now_us) < admit_crowd(&alone, now_us))
         sim_violate(sim_world, SIM_LIVENESS, SIM_KEYS_MAX,
                     "%s makes clients wait for its background work", sim_process_name(proxy));
 }
