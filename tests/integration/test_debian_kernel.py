@@ -63,10 +63,11 @@ done
 read_values
 ask -o /dev/null "$url/kv/default/1000000?level=eventual&timeout=30s&#[1-12]" >/dev/null
 /tools/ss -tiH state established dst 10.9.0.2 | grep -o 'rcv_ssthresh:[0-9]*'
-ask -o /dev/null -H Content-Type:application/x-ndjson "$url/batch?atomic=1" --data-binary \
-    '{"op":"add","ns":"bank","key":"a","by":-7}
+ask -o /dev/null -H Content-Type:application/x-ndjson "$url/batch?atomic=1" \
+    -H 'Idempotency-Key: "transfer"' --data-binary '{"op":"add","ns":"bank","key":"a","by":-7}
      {"op":"add","ns":"bank","key":"b","by":7}'
-ask -o /dev/null -H Content-Type:text/plain -d hello "$url/timelines/social/news?level=all"
+ask -o /dev/null -H Content-Type:text/plain -H 'Idempotency-Key: "post"' -d hello \
+    "$url/timelines/social/news?level=all"
 kill -9 $pids; wait $pids || true
 start_nodes
 read_values
@@ -119,7 +120,7 @@ class DebianKernel(unittest.TestCase):
                    "-nographic -no-reboot -nic none -m 3072 -cpu Nehalem -icount shift=0,sleep=off "
                    "-append 'console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests' "
                    "</dev/null | tr -cd '[:print:]\\n'", work)
-        self.assertRegex(said, r"balances -7 7\ntimeline .*hello.*\s+done on 6\.1\.", said)
+        self.assertRegex(said, r"balances -7 7\ntimeline .*hello.*\s+done on 6\.1\.")
         # On this kernel, a receive buffer that is set after connecting keeps the first window.
         windows = re.findall(r"rcv_ssthresh:(\d+)", said)
         self.assertGreater(max(map(int, windows)), 256 << 10, said)

@@ -144,8 +144,8 @@ static void judge_write(const struct claim *c)
     if (!written && quo_version_is_none(c->version))
         return;
     if (r->hints > 0 &&
-        !(asked->sloppy && sim_oracle_know(c->sim, c->op->seen.key, c->version)->hinted))
-        overclaims(c, "%u hints that nobody has asked for", r->hints);
+        !(asked->sloppy && sim_oracle_know(c->sim, c->op->seen.key, c->version)->is_hint_kept))
+        overclaims(c, "%u hints that no disk has kept", r->hints);
     if (r->acks + r->hints < asked->w || r->disk + r->hints < asked->dw)
         overclaims(c, "%u acks and %u on disk where w=%u and dw=%u were asked", r->acks, r->disk,
                    asked->w, asked->dw);

@@ -117,7 +117,7 @@ static void judge_tag(struct sim *sim, uint32_t key, const struct sim_known_vers
     for (uint32_t i = 0; i < SIM_VERSIONS_MAX && !quo_version_is_none(op->tag); i++) {
         const struct sim_known_version *old = &sim->versions[i];
         if (old->life == sim->life && old->key == key && quo_version_equal(old->version, op->tag) &&
-            (old->accepted || old->hinted))
+            (old->accepted || old->is_hint_kept))
             sim_accuse(sim, key, "operation %llu was tagged anew although a node had taken it",
                        (unsigned long long)op->seen.id);
     }
@@ -655,6 +655,17 @@ static bool is_unsealed_delete(struct sim *sim, const struct sim_disk *disk, uin
                                sim_disk_sealed(disk, sim_key_partition(sim, key))) > 0;
 }
 
+static void note_hint_kept(struct sim *sim, const struct sim_cell *cell)
+{
+    const uint8_t *bytes = cell->key->bytes;
+    if (cell->key->len < HINT_KEY_PREFIX)
+        return;
+    const uint32_t key =
+        sim_key_of_data(quo_slice(bytes + HINT_KEY_VERSION, cell->key->len - HINT_KEY_VERSION));
+    if (key < SIM_KEYS_MAX)
+        sim_oracle_know(sim, key, quo_version_decode(bytes + 8))->is_hint_kept = true;
+}
+
 /* The target of a hint that goes has what the hint was about, where nothing but that may end it. */
 static void judge_hint_gone(struct sim *sim, const struct sim_disk *disk,
                             const struct sim_cell *cell)
@@ -746,6 +757,8 @@ void sim_oracle_applied(struct sim_disk *disk, const struct sim_cell *cell,
         release(sim, disk, key);
     if (cell->family == QUO_FAMILY_HINTS && after == NULL && before != NULL)
         judge_hint_gone(sim, disk, cell);
+    if (cell->family == QUO_FAMILY_HINTS && after != NULL)
+        note_hint_kept(sim, cell);
     if (cell->family != QUO_FAMILY_DATA || is_judged_by_clients(cell) ||
         sim_lineage_noted(sim, disk->node, quo_slice(cell->key->bytes, cell->key->len),
                           after != NULL ? quo_slice(after->bytes, after->len) : quo_slice(NULL, 0)))
