@@ -22,6 +22,7 @@ KEEP_MAX = 10_000  # entries
 COLLECTIONS = ("append", "add-elements", "remove-elements", "delete-entry", "delete-timeline",
                "delete-set")
 CONDITIONS = ("if-match", "if-none-match")
+CONDITIONAL = ("cas", "mixed")  # These kinds of namespace take conditions.
 LIFETIMES = ("ttl", "expires")
 Test = Callable[[Any], object]
 

@@ -27,6 +27,7 @@ from copies.backup.increments import ChangeReader, read_pages, subject_of
 from copies.directory.history import find_oldest_new_version, find_replicas, read_time, time_of_etag
 from copies.directory.index import KINDS, Index, Subject, content, subjects_of
 from tables.lines import Item, body_of, key_of
+from tables.rules import CONDITIONAL
 
 # It is a pause if the process has not run for the first time, or has sent nothing for the second.
 FROZEN_SECONDS, STALLED_SECONDS = 0.5, 5.0
@@ -77,8 +78,8 @@ def _parse(item: Item) -> Document:
 class Lookout:
     """Watches one prefix of a namespace. It has to be made before the restore reads that. Threads
     may share it, if nothing else uses the `database`. Unless it `expects_clients`, it also gives
-    way to values that were written before its first check. A restore of `only_missing` records
-    leaves those of clients alone by itself."""
+    way to values that were written before its first check. Where there are conditions, a restore
+    of `only_missing` keys leaves those of clients alone by itself."""
 
     def __init__(self, connections: Connections, namespace: Document, prefix: bytes,
                  heartbeat: Heartbeat, database: sqlite3.Connection, expects_clients: bool,
@@ -86,8 +87,10 @@ class Lookout:
         self._connections, self._namespace, self._name = connections, namespace, namespace["name"]
         self._query = f"limit=1000&prefix={urllib.parse.quote(prefix, safe='')}"
         self._heartbeat, self._frozen = heartbeat, heartbeat.count_frozen_seconds()
-        self._long_freezes, self._only_missing = heartbeat.long_freezes, only_missing
+        self._long_freezes = heartbeat.long_freezes
+        self._has_conditions = only_missing and namespace["kind"] in CONDITIONAL
         self._written = Index(database)  # Anybody may have written these, this restore too.
+        self._named = Index(database)  # These include the changes of unknown age.
         self._lock, self._why_overtaken = threading.Lock(), ""
         self._first_check = self._last_check = self._next_look = 0.0
         self._expects_clients = expects_clients  # A long pause ends this.
@@ -144,7 +147,7 @@ class Lookout:
             while self._has_paused(clock()):
                 self._catch_up(clock())
                 self._last_check = clock()
-            if not (self._only_missing and self._expects_clients) and any(self._written):
+            if not (self._has_conditions and self._expects_clients) and any(self._written):
                 self._refuse_written([item.origin or item for item in items])
             self._last_check = clock()
 
@@ -159,6 +162,7 @@ class Lookout:
         if is_forgotten := was_long_frozen or seconds - self._last_check > FORGOTTEN_SECONDS:
             self._expects_clients = False
         for page in self._read_changes():
+            self._named.add(map(subject_of, page["changes"]))
             self._written.add(subject_of(one) for one in page["changes"]
                               if is_forgotten or "etag" in one)
             position = page["position"] if page["complete"] else ""
@@ -189,7 +193,8 @@ class Lookout:
         """The feed may name a line that was sent before because of that very attempt."""
         written = [(item, subjects[0]) for item in items if (subjects := [
             one for one in subjects_of(_parse(item)) if one in self._written])]
-        if self._expects_clients and len(written) < max(2, len(items) / 2):
+        if self._expects_clients and max(2, len(items) / 2) > sum(
+                any(map(self._named.__contains__, subjects_of(_parse(item)))) for item in items):
             return
         for item, subject in written:
             if not item.was_sent:
