@@ -51,20 +51,20 @@ def facts(options):
 
 
 def cpu_seconds(pids):
+    """Includes the children of these processes that have ended."""
     total = 0
     for pid in pids:
         try:
             fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
         except OSError:
             continue
-        total += int(fields[11]) + int(fields[12])
+        total += sum(map(int, fields[11:15]))
     return total / TICKS
 
 
 def family_cpu_seconds(pid):
     """Includes the process's children, also those that have ended."""
-    ended = pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[13:15]
-    return cpu_seconds([pid, *children_of(pid)]) + sum(map(int, ended)) / TICKS
+    return cpu_seconds([pid, *children_of(pid)])
 
 
 def settle(pids, seconds=10):

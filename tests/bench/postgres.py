@@ -1,4 +1,4 @@
-"""Debian's PostgreSQL with its standbys, for `run --bank`, `--feed` and `--flood`."""
+"""Debian's PostgreSQL with its standbys, for statements, transfers, the feed and floods."""
 import os
 import pathlib
 import re
@@ -21,9 +21,10 @@ SERVERS = ("primary", "standby-1", "standby-2")
 
 
 class Postgres:
-    def __init__(self, disks: dict[str, Disk] | None = None, standbys: int = 2) -> None:
+    def __init__(self, disks: dict[str, Disk] | None = None, standbys: int = 2,
+                 parent: pathlib.Path | None = None) -> None:
         """`disks` has one for each of SERVERS, if they are not to share the usual one."""
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="postgres-"))
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="postgres-", dir=parent))
         self.disks = disks or dict.fromkeys(SERVERS, Disk(self.folder, {}))
         self.standbys, self.ports = SERVERS[1:1 + standbys], quorate_cluster.Ports()
         self.port, self.servers = self.ports.take(), list[subprocess.Popen[bytes]]()

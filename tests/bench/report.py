@@ -7,6 +7,7 @@ BEGIN, END = "<!-- results -->", "<!-- end of results -->"
 GROUPS = {
     "ycsb": "YCSB", "alone": "One client", "one key": "One key", "pauses": "A member fails",
     "levels": "Levels", "conditions": "Conditions and counters", "timelines": "Timelines",
+    "statements": "An account's statement",
     "protocols": "HTTP/2 and gRPC", "ceilings": "Ceilings", "failures": "Failures",
     "moves": "Adding a node", "values": "Sizes of values", "connections": "Connections",
     "rates": "Fixed rates",

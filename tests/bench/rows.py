@@ -15,6 +15,7 @@ import generators
 import transfers
 from peers import Etcd, MongoDB, Redis
 from row import Row
+from statements import Database, statement_rows
 from systems import (BIN, HERE, LAST, ROOT, TAG, VALUE_BYTES, EarlierRelease, Quorate, fill,
                      http_request, path_of, quorate_cluster, tools, value, write_requests)
 from ycsb_rows import pause_rows, ycsb_rows
@@ -45,6 +46,7 @@ SYSTEMS = {
     "etcd": Etcd,
     "redis": Redis,
     "mongodb": MongoDB,
+    "postgres": Database,
     "relay, 0 ms": lambda name: Quorate(name, relay=0),
     "relay, 100 ms": lambda name: Quorate(name, relay=50),
     "one node dead": lambda name: Quorate(name, dead=1),
@@ -60,7 +62,7 @@ SYSTEMS = {
        for count in NODE_COUNTS},
     **{f"{count:,} keys": lambda name: Quorate(name) for count in KEY_COUNTS},
 }
-PEERS = ("etcd", "mongodb", "redis", "91574d1", LAST)
+PEERS = ("etcd", "mongodb", "redis", "postgres", "91574d1", LAST)
 
 
 def closed(name, requests, connections=CONNECTIONS, expect=2, tls=False):
@@ -478,7 +480,7 @@ def all_rows(keys):
             *ceiling_rows(data), *failure_rows(("key", min(keys, 20000), VALUE_BYTES)),
             *move_rows(("key", min(keys, 20000), VALUE_BYTES)),
             *connection_rows(data), *rate_rows(data), *scale_rows(keys), *size_rows(),
-            *ycsb_rows(keys), *pause_rows(keys)]
+            *statement_rows(keys), *ycsb_rows(keys), *pause_rows(keys)]
     if "tls.port" in (ROOT / "proxy" / "config.def").read_text():
         rows += tls_rows(data)
     rows.append(Row("idle", "memory", "memory", idle, goal=True))

@@ -1,0 +1,103 @@
+"""The rows for an account's latest payments: a listing in Quorate, and a query in PostgreSQL."""
+import pathlib
+import typing
+
+import generators
+import machine
+import postgres
+from row import Context, Row
+from systems import LAST, VALUE_BYTES, System, fill, http_request, quorate_cluster, value
+
+ENTRIES, PAGE, CLIENTS = 100, 20, 64  # Each account has ENTRIES.
+Result: typing.TypeAlias = dict[str, typing.Any]
+
+
+class Database(System):
+    """PostgreSQL as a system of the main run. It keeps running between rounds."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(name)
+        # PostgreSQL's user may not enter the folder of the run. These rows only read.
+        self.postgres = postgres.Postgres(parent=pathlib.Path("/var/tmp"))
+
+    def start(self) -> None:
+        if not self.postgres.servers:
+            self.postgres.start()
+
+    def pids(self) -> list[int]:
+        return [pid for server in self.postgres.servers
+                for pid in (server.pid, *machine.children_of(server.pid))]
+
+    def remove(self) -> None:
+        self.postgres.remove()
+        super().remove()
+
+
+def key_of(account: int, number: int) -> str:
+    return f"entry.{account}.{number:012}"
+
+
+def accounts_in(keys: int) -> int:
+    return max(1, keys // ENTRIES)
+
+
+def prepare(system: typing.Any, keys: int, step: str) -> None:
+    """Writes the entries of all accounts in turn, as a bank does, or else reads them all once."""
+    accounts = accounts_in(keys)
+    if isinstance(system, Database):
+        system.postgres.ask("select count(body) from entries" if step == "warm" else f"""
+            create table entries (account int, number bigint, body text,
+                                  primary key (account, number));
+            insert into entries select i % {accounts}, i / {accounts}, '{value().decode()}'
+                from generate_series(0, {accounts * ENTRIES - 1}) i;
+            vacuum analyze;
+            checkpoint;""")
+    elif step == "warm":
+        fill(system.port, (http_request("GET", f"/v1/kv/bank?prefix=entry.{account}.&values=1"
+                                        "&level=all&timeout=30s") for account in range(accounts)),
+             size=1 << 19)  # This size allows eight requests at a time.
+    else:
+        fill(system.port, (http_request(
+            "PUT", f"/v1/kv/bank/{key_of(account, number)}?level=all&timeout=30s", value(),
+            ["Content-Type: text/plain"]) for number in range(ENTRIES)
+            for account in range(accounts)))
+
+
+def listing(query: str, numbers: range, accounts: int) -> typing.Callable[[Context], Result]:
+    """Each answer must have the entries with these numbers, in this order."""
+    def run(context: Context) -> Result:
+        requests = context.file(f"listing {query}", lambda: (http_request(
+            "GET", f"/v1/kv/bank?prefix=entry.{account}.&{query}&limit={PAGE}&values=1")
+            for account in range(accounts)))
+        answers = context.file(f"entries {query}", lambda: (
+            b"\n".join([*(key_of(account, number).encode() for number in numbers), value()])
+            for account in range(accounts)))
+        result: Result = generators.load(context.system.port, requests, context.seconds, CLIENTS,
+                                         "--answers", answers)
+        return result
+    return run
+
+
+def indexed_query(accounts: int, clients: int) -> typing.Callable[[Context], Result]:
+    def run(context: Context) -> Result:
+        system, before = context.system, set(context.system.pids())
+        rate = system.postgres.measure(
+            f"\\set a random(0, {accounts - 1})\nselect number, body from entries "
+            f"where account = :a order by number desc limit {PAGE};", clients, context.seconds)
+        # The time of a connection's process is counted once the process has ended.
+        quorate_cluster.wait_until(lambda: set(system.pids()) <= before, 60, "its clients are gone")
+        return {"per_second": rate, "refused": 0, "broken": 0}
+    return run
+
+
+def statement_rows(keys: int) -> typing.Iterator[Row]:
+    accounts, data = accounts_in(keys), (("entries", keys, VALUE_BYTES),)
+    for system in ("quorate", LAST):
+        yield Row(system, "sorted page, quorum", "statements",
+                  listing("level=quorum&order=key", range(PAGE), accounts), data)
+    newest = range(ENTRIES - 1, ENTRIES - 1 - PAGE, -1)
+    yield Row("quorate", "statement", "statements",
+              listing("level=strong&order=key-desc", newest, accounts), data)
+    for clients in (8, CLIENTS):
+        yield Row("postgres", f"statement, {clients} clients", "statements",
+                  indexed_query(accounts, clients), data)
