@@ -15,6 +15,7 @@ import unittest
 import unittest.mock
 
 from cluster import PATIENCE, ROOT, ClusterTest, Threads, die_with_parent, wait_until
+from traffic.faulty_relay import FaultyRelay
 
 CLIENT, EXAMPLE = ROOT / "api/clients/python", ROOT / "api/examples/bank"
 sys.path[:0] = [str(CLIENT), str(EXAMPLE)]
@@ -72,20 +73,20 @@ class Commands(BankTest):
                               for folder in ("entry/ann", "entry/zoe"))], idempotency_key="rent")
         self.assertEqual(self.bank.pay("rent", "ann", "zoe", 80), 20)
         self.assertEqual([self.bank.pay("gas", "ann", "zoe", 15) for _ in range(2)], [5, 5])
-        self.assertEqual(self.bank.statement("zoe"), ([("rent", 80), ("gas", 15)], 95))
+        self.assertEqual(self.bank.statement("zoe"), ([("gas", 15), ("rent", 80)], 95))
 
-    def test_a_statement_has_no_payment_that_only_a_snapshot_shows(self):
-        """This is how a payment looks that was in progress in the snapshot, and then refused."""
-        self.bank.open("bob")
-        entry = json.dumps({"payment": "p", "payer": "eve", "payee": "bob", "amount": 100})
-        self.q.transaction([quorate.Line.add("bank", "account/bob", 100),
-                            quorate.Line.put("bank", "entry/bob/p", entry)])
-        during = self.q.take_snapshot()
-        self.q.transaction([quorate.Line.add("bank", "account/bob", -100),
-                            quorate.Line.delete("bank", "entry/bob/p")])
-        snapshots = [during, self.q.take_snapshot()]
-        with unittest.mock.patch.object(self.q, "take_snapshot", side_effect=snapshots):
-            self.assertEqual(self.bank.statement("bob"), ([], 0))
+    def test_a_statement_is_one_strong_listing(self):
+        self.q.put("bank", "account/max", "30")
+        self.addCleanup(self.q.delete_prefix, "bank", "account/")
+        self.addCleanup(self.q.delete_prefix, "bank", "entry/")
+        self.bank.open("kim")
+        for number in range(30, 0, -1):
+            self.bank.pay(f"tea-{number}", "max", "kim", 1)
+        relay = FaultyRelay(self.cluster.proxies[0].http_port)
+        self.addCleanup(relay.close)
+        with quorate.Quorate(relay.url, timeout=30 * PATIENCE) as q:
+            self.assertEqual(bank.Bank(q).latest("kim"), [(f"tea-{n}", 1) for n in range(1, 21)])
+        self.assertEqual(["level=strong" in one for one in relay.requests], [True])
 
     def test_it_says_why_it_waits(self):
         outage = quorate.NotApplied("unreachable", 0, "not-applied", "No proxy answers", "", "")
@@ -162,7 +163,7 @@ class Killed(BankTest):
         for name in names:
             entries = {key: by if payee == name else -by for key, (payer, payee, by) in paid.items()
                        if name in (payer, payee)}
-            shown, balance = self.bank.statement(name)
+            shown, balance = self.bank.statement(name, len(paid))
             self.assertEqual((sorted(shown), balance),
                              (sorted(entries.items()), sum(entries.values())))
         wait_until(lambda: not list(self.q.keys("bank", "outbox/")), 60, "the outbox is empty")

@@ -23,7 +23,7 @@ import re
 import sys
 import time
 import uuid
-from typing import Any, Callable, Dict, List, Optional, Tuple, TypeVar
+from typing import Any, Callable, Dict, List, Tuple, TypeVar
 
 from quorate import ConditionFailed, Line, Lock, NotFound, Quorate, QuorateError, Value
 
@@ -31,6 +31,7 @@ NAMESPACE, VAULT = "bank", "vault"
 # The bank of release 0.8.0 named its entries entry/NAME/PAYMENT. Later ones begin with the last
 # character of Unicode, so that they sort behind those.
 LATER = "\U0010ffff"
+STATEMENT_LINES = 20
 T = TypeVar("T")
 
 
@@ -102,39 +103,30 @@ class Bank:
                 raise Refused(f"{line.key.split('/')[1]} has no account") from None
         if insist(lambda: self.q.get(NAMESPACE, line.key)).text != record:
             raise Refused(f"there already is a payment {payment}, with other accounts or amounts")
-        return insist(lambda: self.q.counter(NAMESPACE, f"account/{payer}"))
+        return self.balance(payer)
 
-    def _at_one_moment(self, read: Callable[[str], T]) -> T:
-        """If a node of the snapshot fails, everything is read again from another one."""
-        def attempt() -> T:
-            snapshot = self.q.take_snapshot()
-            try:
-                return read(snapshot)
-            finally:
-                self.q.end_snapshot(snapshot)
-        return insist(attempt)
+    def latest(self, name: str, limit: int = STATEMENT_LINES) -> List[Tuple[str, int]]:
+        """Returns an account's last payments with their amounts, the newest first. A read below
+        level strong could show a payment that is still being decided, and is refused in the end."""
+        return insist(lambda: [
+            (entry.json()["payment"], share(name, entry)) for _, entry in self.q.items(
+                NAMESPACE, f"entry/{check_name(name)}/", level="strong", order="key-desc",
+                limit=limit)])
 
-    def statement(self, name: str) -> Tuple[List[Tuple[str, int]], int]:
-        """Returns an account's payments with their amounts, and the balance that they add up to.
-        A snapshot, like any read below level strong, can show a payment that is still being decided
-        and is refused in the end. So strong reads must confirm each entry."""
-        def read(snapshot: str) -> Optional[Tuple[List[Tuple[str, int]], int]]:
-            balance = self.q.get(NAMESPACE, f"account/{name}", snapshot=snapshot).json()
-            entries = dict(self.q.items(NAMESPACE, f"entry/{name}/", snapshot=snapshot))
-            final = self.q.batch({"op": "get", "ns": NAMESPACE, "key": key, "level": "strong"}
-                                 for key in entries)
-            if [one.get("etag") for one in final] != [entry.etag for entry in entries.values()]:
-                return None
-            return [(one.json()["payment"], share(name, one)) for one in entries.values()], balance
+    def balance(self, name: str) -> int:
         try:
-            while not (confirmed := self._at_one_moment(read)):
-                time.sleep(0.2)
+            return int(insist(lambda: self.q.get(NAMESPACE, f"account/{name}")).text)
         except NotFound:
             raise Refused(f"{name} has no account") from None
-        return confirmed
+
+    def statement(self, name: str, limit: int = STATEMENT_LINES) \
+            -> Tuple[List[Tuple[str, int]], int]:
+        """Returns the latest payments and the balance, which may already include a later one."""
+        return self.latest(name, limit), self.balance(name)
 
     def audit(self) -> List[str]:
-        """Returns the errors in the books. Payments continue meanwhile."""
+        """Returns the errors in the books. Payments continue meanwhile. If a node of the snapshot
+        fails, everything is read again from another one."""
         def read(snapshot: str) -> List[str]:
             balances = {key.split("/")[1]: value.json()
                         for key, value in self.q.items(NAMESPACE, "account/", snapshot=snapshot)}
@@ -145,7 +137,14 @@ class Bank:
             return [f"{name} has {balance}, and its entries make {sums[name]}"
                     for name, balance in balances.items() if balance != sums[name]] + \
                 ([f"the balances add up to {total}"] if total else [])
-        return self._at_one_moment(read)
+
+        def attempt() -> List[str]:
+            snapshot = self.q.take_snapshot()
+            try:
+                return read(snapshot)
+            finally:
+                self.q.end_snapshot(snapshot)
+        return insist(attempt)
 
     def work(self, deliver: Callable[[Any, str], object], lock_seconds: float = 10) -> None:
         """Empties the outbox for ever. `deliver` gets each payment at least once, with the fencing
@@ -180,7 +179,9 @@ def main() -> int:
     pay.add_argument("payee")
     pay.add_argument("amount", type=int)
     pay.add_argument("--payment", default=uuid.uuid4().hex, help="its name, to repeat it safely")
-    commands.add_parser("statement", help="show an account").add_argument("name")
+    statement = commands.add_parser("statement", help="show an account's latest payments")
+    statement.add_argument("name")
+    statement.add_argument("--limit", type=int, default=STATEMENT_LINES, help="how many")
     commands.add_parser("audit", help="check all books")
     commands.add_parser("work", help="print the messages in the outbox, for ever").add_argument(
         "--lock-seconds", type=float, default=10, help="until another worker takes over")
@@ -197,7 +198,7 @@ def main() -> int:
             raise
         print(f"{args.payer} has {balance}")
     elif args.command == "statement":
-        entries, balance = bank.statement(args.name)
+        entries, balance = bank.statement(args.name, args.limit)
         print(*(f"{by:+8} {payment}" for payment, by in entries), f"{balance:8} balance", sep="\n")
     elif args.command == "audit":
         faults = bank.audit()
