@@ -4,14 +4,18 @@ target_link_libraries(quorate-bench-load PRIVATE quo_options)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 add_executable(quorate-bench-http2 http2.c requests.c samples.c)
 target_link_libraries(quorate-bench-http2 PRIVATE quo_options PkgConfig::NGHTTP2)
-pkg_check_modules(BSON REQUIRED IMPORTED_TARGET libbson-1.0)
-add_executable(quorate-bench-ycsb ycsb/main.c ycsb/judge.c ycsb/link.c ycsb/quorate.c ycsb/etcd.c
-    ycsb/mongodb.c ycsb/redis.c answers.c samples.c)
-target_include_directories(quorate-bench-ycsb PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(quorate-bench-ycsb PRIVATE quo_options PkgConfig::NGHTTP2 PkgConfig::BSON m)
+# Only this program needs libbson, so tests/run does without it.
+pkg_check_modules(BSON IMPORTED_TARGET libbson-1.0)
+if(BSON_FOUND)
+    add_executable(quorate-bench-ycsb ycsb/main.c ycsb/judge.c ycsb/link.c ycsb/quorate.c ycsb/etcd.c
+        ycsb/mongodb.c ycsb/redis.c answers.c samples.c)
+    target_include_directories(quorate-bench-ycsb PRIVATE ${CMAKE_SOURCE_DIR})
+    target_link_libraries(quorate-bench-ycsb PRIVATE quo_options PkgConfig::NGHTTP2 PkgConfig::BSON m)
+    set_target_properties(quorate-bench-ycsb PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+endif()
 add_executable(quorate-bench-wire wire.c samples.c)
 target_link_libraries(quorate-bench-wire PRIVATE quo_options)
-set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-ycsb quorate-bench-wire
+set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-wire
     PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 add_library(bench-bank MODULE bank_preload.c)
 target_link_libraries(bench-bank PRIVATE quo_options ${CMAKE_DL_LIBS})

@@ -14,7 +14,7 @@ import unittest
 
 import http2
 from client import CONTRACT, curl
-from cluster import BIN, PATIENCE, ROOT, wait_until
+from cluster import BIN, FAKETIME, PATIENCE, ROOT, wait_until
 from exposition import parse_metrics
 from security.access import (BODIES, IDENTITIES, TOKENS, AccessFile, AccessTest, bearer, identity,
                              reload)
@@ -436,6 +436,7 @@ class ByCertificate(TlsTest):
                            0)
 
 
+@unittest.skipUnless(os.path.exists(FAKETIME["LD_PRELOAD"]), "libfaketime is not installed")
 class OfShortLife(TlsTest):
     """Certificates that end while their clients are connected."""
 
