@@ -24,6 +24,9 @@
 
 #include <cmocka.h>
 
+/* cmocka 2 has a macro of this name, which tests use for functions of their own. */
+#undef stop
+
 /* cmocka 2 deprecates this assertion, and cmocka 1 lacks its successor. */
 #ifdef assert_uint_in_range
 #undef assert_in_range
