@@ -6,7 +6,7 @@ import time
 from typing import Any, Dict, List, Tuple
 
 from cluster.client import Client, Failure, Misuse, Refused, printable
-from cluster.plans import PLANS, begin_plan, follow_plan
+from cluster.plans import PLANS, advice_on_copies, begin_plan, follow_plan
 
 # A proxy tries a new address within four seconds.
 CONNECT_SECONDS = 15
@@ -134,7 +134,10 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
     nodes = [_node(text) for text in args.new]
     names = " and ".join(node["name"] for node in nodes)
     try:
-        return _carry_out(client, args, {"add": nodes}, f"{names} added")
+        status = _carry_out(client, args, {"add": nodes}, f"{names} added")
+        if status == 0 and (advice := advice_on_copies(client)):
+            print(advice)
+        return status
     except Refused as refusal:
         if refusal.kind not in ("bad-body", "node-unreachable", "plan-under-way") or \
                 not all(_is_member(client, node) for node in nodes):

@@ -106,6 +106,8 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
     lines = [printable(cluster["summary"])]
     if len(cluster["troubles"]) > 1:
         lines += [f"  {printable(trouble)}" for trouble in cluster["troubles"]]
+    if cluster.get("too_few_copies", cluster["summary"]) != cluster["summary"]:
+        lines.append(printable(cluster["too_few_copies"]))
     lines += ["", f"cluster {cluster['cluster']}   map {cluster['epoch']}", "nodes:"]
     rows = [describe_node(node) for node in cluster["nodes"]]
     zones = any("zone" in node for node in cluster["nodes"])

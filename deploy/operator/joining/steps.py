@@ -9,7 +9,7 @@ from http.client import HTTPException
 from typing import Any, Callable, Dict, List
 
 from cluster.client import Failure, Refused, until_refused
-from cluster.plans import PLANS, begin_plan, follow_plan
+from cluster.plans import PLANS, advice_on_copies, begin_plan, follow_plan
 from cluster.stopping import may_stop
 from joining import backups, peers
 from joining.admission import is_founder
@@ -144,6 +144,8 @@ class Joining:
         if is_new or is_unlisted:
             # The next command may go to another machine, which needs a moment to connect.
             wait_until(self._is_well, CONNECT_SECONDS)
+        if advice := advice_on_copies(self._client):
+            self.say(advice)
         self.say("joined" if machine.has_changed else "unchanged")
 
     def _start(self, variables: Dict[str, Dict[str, str]], cluster: peers.Map) -> None:
