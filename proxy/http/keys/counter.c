@@ -60,10 +60,11 @@ static bool resolve_crdt_consistency(struct quo_parsed *parsed, struct quo_probl
 static bool refuse_crdt_option(const struct quo_parsed *parsed, const char *what,
                                struct quo_problem *problem)
 {
-    return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
-                    "The addition has %s, which needs consensus, but the replicas of namespace %s, "
-                    "of kind crdt, add without asking each other. Kinds cas and mixed allow it.",
-                    what, parsed->ns->name);
+    return QUO_FAIL_FOR_KIND(
+        problem, "Leave that out, or use", "cas",
+        "The addition has %s, which needs consensus, but the replicas of namespace %s, "
+        "of kind crdt, add without asking each other. Kinds cas and mixed allow it.",
+        what, parsed->ns->name);
 }
 
 bool quo_counter_check_crdt_request(struct quo_parsed *ret, struct quo_problem *problem)
