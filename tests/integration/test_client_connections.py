@@ -5,11 +5,13 @@ import asyncio
 import enum
 import http.client
 import io
+import itertools
 import json
 import random
 import socket
 import subprocess
 import sys
+import threading
 import time
 import unittest
 import unittest.mock
@@ -166,6 +168,47 @@ class Connections(ClusterTest):
             console.log(JSON.stringify((await q.get('bank', 'k', { level: 'eventual' })).text()));
             """, self.relay.url), "x")
         self.assertEqual(len(self.relay.requests), 6)
+
+    def test_followers_and_waiters_rest_behind_a_cache(self) -> None:
+        def in_python() -> list[str]:
+            with quorate.Quorate(self.relay.url, timeout=LONG) as q:
+                follower = q.follow("bank", "followed")
+                threading.Timer(1, self.q.put, ("bank", "followed", "new")).start()
+                texts = [next(follower).text, next(follower).text]
+                with self.assertRaises(quorate.ConditionFailed), q.lock("bank", "held", wait=1):
+                    pass
+            return texts
+
+        def in_node() -> list[str]:
+            return list(self.in_node("""
+                const q = new Quorate(url, { timeout: 600000 }), follower = q.follow('bank', 'followed');
+                const texts = [(await follower.next()).value.text()];
+                setTimeout(() => q.put('bank', 'followed', 'new'), 1000);
+                texts.push((await follower.next()).value.text());
+                await q.withLock('bank', 'held', { wait: 1000 }, () => texts.push('locked'))
+                    .catch((error) => error.status === 412 || texts.push(error.message));
+                console.log(JSON.stringify(texts));""", self.relay.url))
+
+        self.enterContext(self.q.lock("bank", "held", ttl=600))
+        for cache, run in itertools.product(("cache", "comparing-cache"), (in_python, in_node)):
+            with self.subTest(cache=cache, language=run.__name__):
+                self.q.put("bank", "followed", "old")
+                self.relay.plan([], cache)
+                began = time.clock_gettime(time.CLOCK_MONOTONIC_RAW)
+                self.assertEqual(run(), ["old", "new"])
+                seconds = time.clock_gettime(time.CLOCK_MONOTONIC_RAW) - began
+                waits = [request for request in self.relay.requests if "wait=" in request]
+                self.assertLess(len(waits), 8 + 4 * seconds)
+
+    def test_errors_can_be_made_without_arguments(self) -> None:
+        outcomes = {"NotApplied": "not-applied", "NotFound": "not-applied", "LockLost": "not-applied",
+                    "ConditionFailed": "not-applied", "PositionTooOld": "not-applied",
+                    "OutcomeUnknown": "unknown", "LevelNotReached": "applied"}
+        self.assertEqual({name: getattr(quorate, name)().outcome for name in outcomes}, outcomes)
+        self.assertEqual(self.in_node("""
+            const all = await import('./quorate.js');
+            console.log(JSON.stringify(url.split(' ').map((name) => new all[name]().outcome)));
+            """, " ".join(outcomes)), list(outcomes.values()))
 
     def test_interim_answers_are_skipped(self) -> None:
         self.q.put("bank", "other", "y")

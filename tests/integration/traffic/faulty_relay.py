@@ -56,6 +56,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         self.close_connection = fault not in (None, "interim")
         if fault == "interim":
             self.wfile.write(b"HTTP/1.1 102 -\r\n\r\nHTTP/1.1 103 -\r\nLink: </a>\r\n\r\n")
+        if fault in ("cache", "comparing-cache"):  # nginx passes a 200 on, and Varnish compares it.
+            condition = self.headers["If-None-Match"]
+            del self.headers["If-None-Match"]
         if fault == "request-lost":
             return
         if fault == "first-line":
@@ -64,6 +67,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
                 REFUSALS["busy"][2], text)
         else:
             status, headers, text = REFUSALS.get(fault or "") or self.forward(body)
+        if fault == "comparing-cache" and status == 200 and condition in ("*", headers.get("etag", "")):
+            status, text = 304, b""
         if fault == "gateway":
             status, headers, text = 502, {"content-type": "text/html"}, b"<p>x"
         if fault == "gateway-timeout":
@@ -109,8 +114,8 @@ class FaultyRelay(http.server.ThreadingHTTPServer):
     request_queue_size = 128
     delay = 0.0  # Each request, and each probe, takes this many seconds longer.
 
-    def __init__(self, proxy_port: int) -> None:
-        super().__init__(("127.0.0.1", 0), _Handler)
+    def __init__(self, proxy_port: int, port: int = 0) -> None:
+        super().__init__(("127.0.0.1", port), _Handler)
         self.proxy_port, self.url = proxy_port, f"http://127.0.0.1:{self.server_port}"
         self.lock = threading.Lock()
         self.plan([])

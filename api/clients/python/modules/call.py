@@ -14,6 +14,7 @@ from .waits import _Flag, _Turns, _waits
 # No attempt begins with less time than this, or than a tenth of the timeout if that is less. It
 # would time out, and turn a call that is known to have failed into one whose outcome is unknown.
 ATTEMPT_MIN_SECONDS = 0.1
+REST_SECONDS = 0.5  # a wait that brings no change is repeated at most this often
 STOP_SECONDS = 0.2  # how often a follower that waits checks whether it was closed
 
 
@@ -76,6 +77,11 @@ class _Call:
         if _waits().sleep(seconds, self.stop):
             raise _Stopped()
         self.take_turn(turns)
+
+    def rest(self, began: float, wait: float) -> None:
+        """Pauses after a wait that has ended early without a change, as it does behind a cache."""
+        if (left := began + min(wait, REST_SECONDS) - time.monotonic()) > 0:
+            self.sleep(left)
 
     def take_turn(self, turns: Optional[_Turns]) -> None:
         """If the turn does not come, this returns when the call's time is over."""
