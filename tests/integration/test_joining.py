@@ -11,48 +11,18 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from unittest import mock
 
 from cluster import BIN, ROOT, die_with_parent, wait_until
+from hosts.foreground import InForeground
+from manual.pages import under
 from own_network import in_own_network
 
 
 @in_own_network()
-class Foreground(unittest.TestCase):
-    def setUp(self) -> None:
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-
-    def command(self, number: int, line: str) -> list[str]:
-        return ["env", "-C", str(self.folder), f"QUORATE_BIN={BIN}", f"QUORATE_DATA={number}",
-                sys.executable, str(ROOT / "deploy/quorate"), *line.split()]
-
-    def quorate(self, line: str, status: int = 0, number: int = 1) -> str:
-        run = subprocess.run(self.command(number, line), stdin=subprocess.DEVNULL, text=True,
-                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120)
-        self.assertEqual(run.returncode, status, run.stdout)
-        return run.stdout
-
-    def start(self, number: int, line: str, **variables: str) -> subprocess.Popen:
-        with open(self.folder / f"{number}.log", "wb") as log:
-            process = self.enterContext(subprocess.Popen(
-                self.command(number, line), stdout=log, stderr=log, preexec_fn=die_with_parent,
-                env={**os.environ, **variables}))
-        self.addCleanup(process.terminate)
-        return process
-
-    def start_machine(self, number: int, options: str = "") -> subprocess.Popen:
-        host = f"127.0.0.{number}"
-        return self.start(number, f"run a.secret --address {host} {options}",
-                          QUORATE_PROXY_TLS_HOST=host, QUORATE_PROXY_LISTEN_HOST=host,
-                          QUORATE_PROXY_STOP_DELAY="0")
-
-    def await_words(self, number: int, words: str) -> None:
-        log = self.folder / f"{number}.log"
-        with contextlib.suppress(AssertionError):  # The log says more.
-            wait_until(lambda: re.search(f"(?m){words}|^quorate: ", log.read_text()), 30, words)
-        self.assertIn(words, log.read_text())
-
+class Foreground(InForeground):
     def stop(self, process: subprocess.Popen) -> None:
         process.terminate()
         self.assertEqual(process.wait(), 0)
@@ -103,7 +73,8 @@ class Foreground(unittest.TestCase):
 
         self.assert_refused("run old.secret", "rotated out")
         self.assert_refused("run b.secret", "another cluster")
-        self.assert_refused("try run", "has joined a cluster")
+        for action in "run", "reset":
+            self.assert_refused(f"try {action}", "has joined a cluster")
         self.assert_refused("run a.secret --proxy-only", "has a node's data")
         self.assertIn("a copy of your own", self.quorate("rotate 1/joined/cluster.secret", 2))
         (self.folder / "1/map.json").write_text('{"cluster": "0123456789abcdef"}')
@@ -179,6 +150,8 @@ class Foreground(unittest.TestCase):
         trial = self.start(1, "try run", QUORATE_LISTEN="0.0.0.0", QUORATE_NODES="1",
                            QUORATE_PROXIES="1", QUORATE_PORT="8080")
         self.await_words(1, "The cluster is running")
+        self.assertIn("empty and ready", self.quorate("try reset"))
+        time.sleep(1.5)  # It looks for its processes once a second.
         self.assertIn("bank", self.quorate("namespace list --url http://127.0.0.2:8080"))
         self.assertIsNone(trial.poll())
         self.stop(trial)
@@ -229,6 +202,28 @@ class Foreground(unittest.TestCase):
         for number in 4, 5:
             self.await_words(number, ": joined")
         self.assertEqual(self.quorate("get --level all default/colour"), "blue")
+
+    def test_the_advice_leads_from_one_machine_to_three_copies(self) -> None:
+        self.quorate("new a.secret 127.0.0.1")
+        machines = {}
+        for number, advice in (1, ": joined"), (2, "add a third node"), (3, "quorate replicas 3"):
+            machines[number] = self.start_machine(number)
+            self.await_words(number, ": joined")
+            self.await_words(number, advice)
+            self.quorate(f"put default/key-{number} value")
+        summary = self.quorate("status --wait 100").splitlines()[0]
+        self.assertIn("a lost disk loses keys", summary)
+        commands = re.findall(r"quorate ([^&]*[^& ])", summary)
+        self.assertEqual(commands, re.findall("quorate (.*) --yes", under("Grow from one machine")))
+        for command in commands:
+            self.assertIn(command, self.quorate("status --wait 100"))
+            self.quorate(f"{command} --yes")
+        self.assertNotIn("copies", self.quorate("status --wait 100"))
+        machines[1].terminate()
+        machines[1].wait()
+        for number in machines:
+            self.assertEqual(self.quorate(f"get default/key-{number}", number=2), "value")
+        self.quorate("namespace add more --kind cas", number=2)  # The cluster's state has grown too.
 
     def listed_proxies(self, number: int) -> list[str]:
         cluster = json.loads((self.folder / f"{number}/map.json").read_text())

@@ -3,6 +3,7 @@
 """deploy/quickstart succeeds however often it is run, keeps its settings with the data, and prints
 commands that work as they stand."""
 import fcntl
+import json
 import os
 import pathlib
 import re
@@ -220,6 +221,45 @@ class EveryTime(unittest.TestCase):
         with quorate.Quorate(urls[0]) as first, quorate.Quorate(urls[1]) as second:
             self.assertEqual([client.add("bank", "k") for client in (first, second)], [1, 1])
         self.assertIn(urls[0][0], run(0, "start"))  # a cluster keeps the ports that it has picked
+
+    def test_a_reset_deletes_all_data_and_keeps_the_rest(self):
+        start = self.quickstart
+        data = start.folder / "build" / "quickstart"
+        self.assert_succeeds(start.begin("start", QUORATE_GUARD="1", QUORATE_NODES="1",
+                                         QUORATE_PROXIES="1"))
+        operate = (f"deploy/quorate --url https://127.0.0.1:{start.port} --header "
+                   "@build/quickstart/admin.header --cacert build/quickstart/certificates/authority.pem")
+        self.assertIn("add a third node", self.assert_succeeds(start.run("add")))
+        self.shell([f"{operate} {words}" for words in (
+            "namespace add orders --kind cas --idempotency-retention 900",
+            "namespace remove social --yes", "token add shop --watch")])
+        with open(data / "node-1.conf", "a") as settings:
+            settings.write('log_level = "debug";\n')
+
+        def pay():
+            with quorate.Quorate(start.run("url")[1], timeout=60,
+                                 token=(data / "admin.header").read_text().split()[-1],
+                                 cafile=data / "certificates" / "authority.pem") as client:
+                client.add("orders", "till", 5, idempotency_key="opening")
+                client.add("orders", "till", 1)
+                return client.counter("orders", "till")
+
+        self.assertEqual(pay(), 6)
+        declined, = self.shell(["echo n | script -qec 'deploy/quickstart reset' /dev/null"])
+        self.assertIn("Nothing was changed", declined)
+        self.assertEqual(pay(), 7)
+        certificates = len(list(data.glob("certificates/*")))
+        for before in "status", "stop":
+            start.run(before)
+            self.assertEqual(start.run("reset"), (0, "the cluster is empty and ready\n"))
+            self.assertEqual(pay(), 6)
+        self.assertEqual(len(list(data.glob("certificates/*"))), certificates)
+        self.assertIn("debug", (data / "node-1.conf").read_text())
+        self.assertNotIn("shop", self.shell([f"{operate} token list"])[0])
+        self.assertEqual(
+            {one["name"]: one["idempotency_retention"]
+             for one in json.loads((data / "map.json").read_text())["namespaces"]
+             if not one["name"].startswith("_cluster")}, {"default": 600, "bank": 600, "orders": 900})
 
     def test_programs_that_start_slowly_are_waited_for(self):
         slow = self.quickstart.folder / "slow"

@@ -20,6 +20,7 @@ READY_SECONDS = 30
 CATCH_UP_SECONDS = 150  # a node whose data was rolled back needs this long to catch up
 STOP_SECONDS = 20
 MOMENT_SECONDS = 5
+NODE_MEMORY_LEAST, NODE_MEMORY_MOST = 512 << 20, 1 << 30
 
 
 class Answer(NamedTuple):
@@ -39,6 +40,14 @@ def wait_until(condition: Callable[[], object], seconds: float) -> bool:
             return False
         time.sleep(0.05)
     return True
+
+
+def _memory_of_node(nodes: int) -> int:
+    """The nodes share half the memory of the machine, or of its container."""
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    with contextlib.suppress(OSError, ValueError):  # without a limit, the file says "max"
+        memory = min(memory, int(pathlib.Path("/sys/fs/cgroup/memory.max").read_bytes()))
+    return max(NODE_MEMORY_LEAST, min(NODE_MEMORY_MOST, memory // 2 // nodes))
 
 
 def _arguments_of(pid: int) -> List[str]:
@@ -130,7 +139,8 @@ class Processes:
             environment.setdefault("QUORATE_PROXY_STOP_DELAY", "0")
         # Each node would size its caches as if it had the machine to itself.
         if name.startswith("node") and "memory_bytes" not in self.folder.read(f"{name}.conf"):
-            environment.setdefault("QUORATE_NODE_MEMORY_BYTES", str(1 << 30))
+            environment.setdefault("QUORATE_NODE_MEMORY_BYTES",
+                                   str(_memory_of_node(len(self.folder.names("node")))))
         self.launch(name, [program, "--config"], environment)
 
     def launch(self, name: str, command: List[Any],
