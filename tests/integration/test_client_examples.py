@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration plain
 """The programs on the pages for clients do what these say while one of two proxies is dead."""
+import contextlib
 import os
 import pathlib
 import re
@@ -10,6 +11,7 @@ import sys
 import unittest
 
 from cluster import ROOT, ClusterTest
+from manual.quickstart import Quickstart
 from traffic.faulty_relay import FaultyRelay
 
 CLIENTS = ROOT / "api" / "clients"
@@ -61,14 +63,18 @@ class Examples(ClusterTest):
         for said in ("one\n0\n", "one\nnothing happened: counter-bound\n"):
             self.assertEqual(self.call(*command, **environment), said)
 
-    def assert_sells_by_hand(self, *command):
+    def assert_sells_by_hand(self, *command, then=""):
         said = re.search(r"^```\n(.*?)^```", OTHER_LANGUAGES.read_text(), re.S | re.M)[1]
         self.client.put("stock", b"42")
         self.relay.plan(["contention", None, None, "silence-in-body"])
-        self.assertEqual(self.call(*command, QUORATE_TOKEN="secret"), said)
+        self.assertEqual(self.call(*command, QUORATE_TOKEN="secret"), said + then)
         self.assertIn("Authorization: Bearer secret", self.relay.requests[-1])
         self.client.put("stock", b"0")
-        self.assertIn("/problems/counter-bound", self.call(*command))
+        # The first proxy now drops each request. A program must not go back to that one.
+        with contextlib.closing(FaultyRelay(0, int(self.ports[0]))) as broken:
+            broken.plan([], "request-lost")
+            self.assertIn("/problems/counter-bound", self.call(*command))
+            self.assertEqual({request.split()[0] for request in broken.requests}, {"PUT"})
 
     def test_python(self):
         self.assert_sells(sys.executable, self.program(README, "python", "example.py"),
@@ -112,12 +118,39 @@ class Examples(ClusterTest):
         program = self.folder / "stock"
         self.call("go", "build", "-o", program, self.program(OTHER_LANGUAGES, "go", "stock.go"),
                   GOCACHE=str(self.folder / "cache"), GOFLAGS="-mod=mod", GOPROXY="off")
-        self.assert_sells_by_hand(program)
+        for account, balance in ("ada", b"100"), ("ben", b"0"):
+            self.client.put(f"account/{account}", balance)
+        self.assert_sells_by_hand(program, then="paid\n")
+        self.assertIn("paid before\n", self.call(program))
+        self.assertEqual([self.client.get(f"account/{name}").body for name in ("ada", "ben")],
+                         [b"70", b"30"])
+        self.client.delete("payment/rent-may")
+        self.client.put("account/ada", b"29")
+        self.assertRegex(self.call(program), "refused: .*counter-bound")
 
     def test_c(self):
         program, source = self.folder / "stock", self.program(OTHER_LANGUAGES, "c", "stock.c")
         self.call("cc", "-Wall", "-Wextra", "-Werror", source, "-lcurl", "-o", program)
         self.assert_sells_by_hand(program)
+
+
+class Fixtures(unittest.TestCase):
+    def test_each_language_gets_an_empty_cluster_again_and_again(self):
+        need("node", "nodejs")
+        start = Quickstart(self)
+        section = README.read_text().partition("## Test your application")[2].partition("\n## ")[0]
+        blocks = dict(re.findall(r"(?ms)^```(\w+)\n(.*?)^```", section))
+        (start.folder / "test_shop.py").write_text(blocks["python"])
+        (start.folder / "shop.mjs").write_text(blocks["js"])
+        shutil.copytree(CLIENTS / "javascript", start.folder / "node_modules" / "quorate")
+        self.addCleanup(start.run, "stop", QUORATE_DATA="test-cluster")
+        run = subprocess.run(
+            ["bash", "-ec", blocks["sh"] + 2 * "python3 -m unittest test_shop; node shop.mjs\n"],
+            cwd=start.folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False,
+            env={**start.environment, "PYTHONPATH": str(CLIENTS / "python"),
+                 "PATH": f"{start.folder}/deploy:{os.environ['PATH']}"})
+        self.assertEqual(run.returncode, 0, run.stdout)
+        self.assertEqual(len(re.findall(r"Ran 1 test|\bpass 1\b", run.stdout)), 4, run.stdout)
 
 
 if __name__ == "__main__":
