@@ -47,6 +47,15 @@ foreach(page README.md SECURITY.md LICENSE api/http/openapi.yaml ${pages})
     get_filename_component(folder ${page} DIRECTORY)
     install(FILES ../${page} DESTINATION share/doc/quorate/${folder} COMPONENT quorate)
 endforeach()
+# The libraries and the examples lie where those pages say. Each licence is a copy of the project's.
+foreach(file python/quorate.py python/pyproject.toml python/setup.py javascript/quorate.js
+        javascript/quorate.d.ts javascript/package.json javascript/README.md)
+    get_filename_component(folder ${file} DIRECTORY)
+    install(FILES ../api/clients/${file} ../LICENSE
+        DESTINATION share/doc/quorate/api/clients/${folder} COMPONENT quorate)
+endforeach()
+install(DIRECTORY ../api/examples DESTINATION share/doc/quorate/api USE_SOURCE_PERMISSIONS
+    COMPONENT quorate PATTERN __pycache__ EXCLUDE)
 quo_install_made(quorate quo_install_unlinked share/doc/quorate)
 
 # The operator's command and its modules, which it looks for beside itself.

@@ -5,6 +5,7 @@ test_debian_13.py runs it on a system that has nothing else."""
 import os
 import pathlib
 import re
+import shutil
 import socket
 import subprocess
 import tempfile
@@ -16,6 +17,16 @@ from hosts.packages import make_archive
 from releases import call
 
 OF_THE_SYSTEM = {"libc", "libm", "libdl", "libpthread", "librt", "libz", "libssl", "libcrypto"}
+WITH_LIBRARIES = """
+python3 -m pip install -q --no-index --no-build-isolation --target ~/site ./api/clients/python
+for words in 'open vault' 'open ada' 'pay vault ada 100 --payment salary-1' 'statement ada' audit; do
+    PYTHONPATH=~/site api/examples/bank/bank.py $words
+done
+npm install --offline --no-audit "./$(npm pack --silent ./api/clients/javascript)"
+node --input-type=module -e "import { Quorate } from 'quorate';
+    console.log('from JavaScript:', await new Quorate('$QUORATE_URL').counter('bank', 'account/ada'));"
+node api/examples/feed/feed.mjs
+"""
 
 
 class Archive(unittest.TestCase):
@@ -107,6 +118,14 @@ class Archive(unittest.TestCase):
         self.assertEqual(client.put("key", b"value", "level=all").status, 204)
         self.assertEqual(self.quorate("try", "stop"), (0, "stopped\n"))
         self.assertEqual(sorted(self.top.rglob("*")), before)
+
+    def test_both_libraries_install_from_it_and_the_example_bank_runs(self):
+        self.assertEqual(self.quorate("try", QUORATE_NODES="1", QUORATE_PROXIES="1")[0], 0)
+        # pip builds in the folder that it installs from, and other cases expect no change there.
+        pages = shutil.copytree(self.top / "share/doc/quorate", self.home / "pages")
+        said = call("env", "-C", pages, "bash", "-ec", WITH_LIBRARIES, HOME=str(self.home),
+                    QUORATE_URL=self.quorate("try", "url")[1].strip())
+        self.assertRegex(said, r"(?s)ada.* 100\b.*from JavaScript: 100\n")
 
     def test_the_load_for_a_profile_guided_build_succeeds_and_stops_its_cluster(self):
         call(ROOT / "deploy" / "train-programs", self.top / "bin", "50", TMPDIR=str(self.home),
