@@ -40,7 +40,9 @@ class Page(WithSsh):
         self.assertEqual(self.type(COMPUTER, under("The first write")), "blue")
         self.assertEqual(self.status_with("-H 'Authorization:'"), "401")
         self.await_well(1)
-        self.type(1, under("Look after it"))
+        self.type(COMPUTER, block("install", "namespace add"))
+        self.type(COMPUTER, "curl -f --cacert cluster-authority.pem -H @shop.header -d hello "
+                            "https://10.0.0.1:7443/v1/timelines/social/news")
         self.assertEqual(self.join(2), "node-3: unchanged\n")
         self.type(COMPUTER, "quorate new other.secret 10.0.0.1 10.0.0.2 10.0.0.4")
         self.assert_refused(2, "file of another cluster", file="other.secret")

@@ -87,7 +87,7 @@ class TotalLoss(Site):
 
     def found(self) -> None:
         self.install(FOUNDERS)
-        self.operate(under("The five commands").replace("default", "default --write bank"))
+        self.operate(under("The five commands"))
         self.await_status(0, "There is no backup yet")
         self.type(0, "quorate namespace add bank --kind cas")
         self.operate("quorate edit cluster.secret --name db.test; cp cluster.secret early.secret\n"
