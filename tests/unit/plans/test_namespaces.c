@@ -47,7 +47,11 @@ static enum quo_plan_fault request_change(enum quo_namespace_verb verb,
     assert_int_equal(                                                                              \
         request_change(QUO_NAMESPACE_##verb, &(struct quo_namespace){.name = __VA_ARGS__}),        \
         QUO_PLAN_##fault)
-#define REFUSED(words, ...) (EXPECT(INVALID, __VA_ARGS__), assert_non_null(strstr(why, words)))
+#define REFUSED(words, ...)                                                                        \
+    do {                                                                                           \
+        EXPECT(INVALID, __VA_ARGS__);                                                              \
+        assert_non_null(strstr(why, words));                                                       \
+    } while (0)
 
 TEST(each_refusal_says_why)
 {
@@ -67,7 +71,7 @@ TEST(each_refusal_says_why)
     EXPECT(NO_NAMESPACE, REMOVE, "none");
     assert_string_equal(why, "The cluster has no namespace none.");
     map->namespace_count = QUO_NAMESPACES_MAX;
-    REFUSED("which is the most", ADD, "new", .kind = QUO_KIND_LWW);
+    REFUSED("the most. Share one by key prefixes, or take", ADD, "new", .kind = QUO_KIND_LWW);
 }
 
 TEST(only_a_request_that_changes_something_makes_a_new_map)
