@@ -16,6 +16,7 @@ struct quo_secure {
     bool established;
     bool http2;  /* was agreed upon */
     bool ending; /* no further request is wanted, or will come */
+    bool has_client_ended;
     h2o_timeout_entry_t ending_timer;
 };
 
@@ -92,8 +93,11 @@ static void on_ending(h2o_timeout_entry_t *entry)
     h2o_socket_t *socket = connection->socket;
 
     /* Of HTTP/1 requests those that have come are answered first; no more is read meanwhile. */
-    if (connection->version == QUO_HTTP_1 && connection->open > 0)
+    if (connection->version == QUO_HTTP_1 && connection->open > 0) {
+        if (connection->secure->has_client_ended)
+            quo_http_end_long_polls(connection);
         return;
+    }
     /* Who reads takes it like the end of a TCP stream and closes properly. What is neither read nor
      * answered has no future. */
     if (h2o_socket_is_reading(socket))
@@ -131,7 +135,10 @@ void quo_secure_request_gone(struct quo_connection *connection)
  * of it. */
 void quo_secure_on_end(void *transport)
 {
-    end_soon(quo_connection_of_socket(transport));
+    struct quo_connection *connection = quo_connection_of_socket(transport);
+
+    connection->secure->has_client_ended = true;
+    end_soon(connection);
 }
 
 /* The client */
