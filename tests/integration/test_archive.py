@@ -19,12 +19,14 @@ from releases import call
 OF_THE_SYSTEM = {"libc", "libm", "libdl", "libpthread", "librt", "libz", "libssl", "libcrypto"}
 WITH_LIBRARIES = """
 python3 -m pip install -q --no-index --no-build-isolation --target ~/site ./api/clients/python
-for words in 'open vault' 'open ada' 'pay vault ada 100 --payment salary-1' 'statement ada' audit; do
+for words in 'open vault' 'open ada' 'pay vault ada 100 --payment salary-1' 'statement ada' audit
+do
     PYTHONPATH=~/site api/examples/bank/bank.py $words
 done
 npm install --offline --no-audit "./$(npm pack --silent ./api/clients/javascript)"
 node --input-type=module -e "import { Quorate } from 'quorate';
-    console.log('from JavaScript:', await new Quorate('$QUORATE_URL').counter('bank', 'account/ada'));"
+    const q = new Quorate('$QUORATE_URL');
+    console.log('from JavaScript:', await q.counter('bank', 'account/ada'));"
 node api/examples/feed/feed.mjs
 """
 
@@ -125,7 +127,7 @@ class Archive(unittest.TestCase):
         pages = shutil.copytree(self.top / "share/doc/quorate", self.home / "pages")
         said = call("env", "-C", pages, "bash", "-ec", WITH_LIBRARIES, HOME=str(self.home),
                     QUORATE_URL=self.quorate("try", "url")[1].strip())
-        self.assertRegex(said, r"(?s)ada.* 100\b.*from JavaScript: 100\n")
+        self.assertRegex(said, r"(?s)100 balance\nthe books are right.*from JavaScript: 100\n")
 
     def test_the_load_for_a_profile_guided_build_succeeds_and_stops_its_cluster(self):
         call(ROOT / "deploy" / "train-programs", self.top / "bin", "50", TMPDIR=str(self.home),

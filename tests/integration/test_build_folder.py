@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration plain
-"""The scripts that prepare a build: a project that was moved or copied with its builds is built where
-it is, and a system without apt is told what it lacks."""
+"""The scripts that prepare a build: a project that was moved or copied with its builds is built
+where it is, and a system without apt is told what it lacks."""
 import json
 import os
 import pathlib
@@ -77,7 +77,7 @@ class WithoutApt(unittest.TestCase):
     def test_missing_and_altered_sources_of_h2o_are_refused(self):
         build = ("deploy/build-h2o", "/nowhere", self.folder / "h2o")
         self.assertIn("could not be got", self.fails(*build, QUORATE_H2O_SOURCE=self.folder))
-        for line in (ROOT / "deploy/h2o.sha256").read_text().splitlines():
+        for line in (ROOT / "deploy/h2o-checksums.txt").read_text().splitlines():
             (self.folder / line.split()[1]).write_text("other")
         for source in self.folder, self.folder.as_uri():
             self.assertIn("has other archives", self.fails(*build, QUORATE_H2O_SOURCE=source))

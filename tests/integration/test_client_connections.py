@@ -181,7 +181,8 @@ class Connections(ClusterTest):
 
         def in_node() -> list[str]:
             return list(self.in_node("""
-                const q = new Quorate(url, { timeout: 600000 }), follower = q.follow('bank', 'followed');
+                const q = new Quorate(url, { timeout: 600000 });
+                const follower = q.follow('bank', 'followed');
                 const texts = [(await follower.next()).value.text()];
                 setTimeout(() => q.put('bank', 'followed', 'new'), 1000);
                 texts.push((await follower.next()).value.text());
@@ -201,9 +202,10 @@ class Connections(ClusterTest):
                 self.assertLess(len(waits), 8 + 4 * seconds)
 
     def test_errors_can_be_made_without_arguments(self) -> None:
-        outcomes = {"NotApplied": "not-applied", "NotFound": "not-applied", "LockLost": "not-applied",
+        outcomes = {"NotApplied": "not-applied", "NotFound": "not-applied",
                     "ConditionFailed": "not-applied", "PositionTooOld": "not-applied",
-                    "OutcomeUnknown": "unknown", "LevelNotReached": "applied"}
+                    "LockLost": "not-applied", "OutcomeUnknown": "unknown",
+                    "LevelNotReached": "applied"}
         self.assertEqual({name: getattr(quorate, name)().outcome for name in outcomes}, outcomes)
         self.assertEqual(self.in_node("""
             const all = await import('./quorate.js');

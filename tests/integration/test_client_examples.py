@@ -146,9 +146,9 @@ class Fixtures(unittest.TestCase):
         self.addCleanup(start.run, "stop", QUORATE_DATA="test-cluster")
         run = subprocess.run(
             ["bash", "-ec", blocks["sh"] + 2 * "python3 -m unittest test_shop; node shop.mjs\n"],
-            cwd=start.folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False,
-            env={**start.environment, "PYTHONPATH": str(CLIENTS / "python"),
-                 "PATH": f"{start.folder}/deploy:{os.environ['PATH']}"})
+            cwd=start.folder, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            check=False, env={**start.environment, "PYTHONPATH": str(CLIENTS / "python"),
+                              "PATH": f"{start.folder}/deploy:{os.environ['PATH']}"})
         self.assertEqual(run.returncode, 0, run.stdout)
         self.assertEqual(len(re.findall(r"Ran 1 test|\bpass 1\b", run.stdout)), 4, run.stdout)
 

@@ -2,7 +2,6 @@
 # labels: integration
 """What a container runs: quorate run, with right and wrong cluster files, and quorate try run.
 Their ports are fixed, so they get their own network. test_five_commands.py has the services."""
-import contextlib
 import json
 import os
 import pathlib
@@ -10,12 +9,11 @@ import re
 import shutil
 import subprocess
 import sys
-import tempfile
 import time
 import unittest
 from unittest import mock
 
-from cluster import BIN, ROOT, die_with_parent, wait_until
+from cluster import ROOT, wait_until
 from hosts.foreground import InForeground
 from manual.pages import under
 from own_network import in_own_network
@@ -223,7 +221,8 @@ class Foreground(InForeground):
         machines[1].wait()
         for number in machines:
             self.assertEqual(self.quorate(f"get default/key-{number}", number=2), "value")
-        self.quorate("namespace add more --kind cas", number=2)  # The cluster's state has grown too.
+        # The cluster's own state has grown too.
+        self.quorate("namespace add more --kind cas", number=2)
 
     def listed_proxies(self, number: int) -> list[str]:
         cluster = json.loads((self.folder / f"{number}/map.json").read_text())

@@ -111,9 +111,10 @@ class BeforeJoinedMachines(InForeground):
             return self.ask("GET", "kv/default/absent?timeout=20s")[0] == 404
 
     def waiting(self):
-        return sum(int(re.search(r"(?m)^quo_http_requests_waiting (\d+)", subprocess.check_output(
-            ["curl", "-s", "-H", "@1/joined/machine.header", f"http://127.0.0.{number}:7000/metrics"],
-            cwd=self.folder, text=True))[1]) for number in (1, 2, 3))
+        metrics = subprocess.check_output(
+            ["curl", "-s", "-H", "@1/joined/machine.header", "http://127.0.0.[1-3]:7000/metrics"],
+            cwd=self.folder, text=True)
+        return sum(map(int, re.findall(r"(?m)^quo_http_requests_waiting (\d+)", metrics)))
 
     def assert_passes_the_longest_keys(self):
         prefix = urllib.parse.quote("é" * 2047)
@@ -161,7 +162,8 @@ class BeforeJoinedMachines(InForeground):
     def test_the_plain_configurations_differ_only_in_tls(self):
         def rest(port, balancer):
             text = re.sub(r" *#.*| ssl ca-file.*", "", block("load-balancer", port, balancer))
-            return [line for line in text.splitlines() if not re.search(r"ssl|http.?://|:\d|listen \d", line)]
+            return [line for line in text.splitlines()
+                    if not re.search(r"ssl|http.?://|:\d|listen \d", line)]
 
         for balancer in "haproxy", "nginx":
             self.assertEqual(rest(":8080", balancer), rest(":7443", balancer))

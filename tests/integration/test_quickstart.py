@@ -228,7 +228,8 @@ class EveryTime(unittest.TestCase):
         self.assert_succeeds(start.begin("start", QUORATE_GUARD="1", QUORATE_NODES="1",
                                          QUORATE_PROXIES="1"))
         operate = (f"deploy/quorate --url https://127.0.0.1:{start.port} --header "
-                   "@build/quickstart/admin.header --cacert build/quickstart/certificates/authority.pem")
+                   "@build/quickstart/admin.header "
+                   "--cacert build/quickstart/certificates/authority.pem")
         self.assertIn("add a third node", self.assert_succeeds(start.run("add")))
         self.shell([f"{operate} {words}" for words in (
             "namespace add orders --kind cas --idempotency-retention 900",
@@ -259,7 +260,8 @@ class EveryTime(unittest.TestCase):
         self.assertEqual(
             {one["name"]: one["idempotency_retention"]
              for one in json.loads((data / "map.json").read_text())["namespaces"]
-             if not one["name"].startswith("_cluster")}, {"default": 600, "bank": 600, "orders": 900})
+             if not one["name"].startswith("_cluster")},
+            {"default": 600, "bank": 600, "orders": 900})
 
     def test_programs_that_start_slowly_are_waited_for(self):
         slow = self.quickstart.folder / "slow"

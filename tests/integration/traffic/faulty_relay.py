@@ -57,7 +57,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if fault == "interim":
             self.wfile.write(b"HTTP/1.1 102 -\r\n\r\nHTTP/1.1 103 -\r\nLink: </a>\r\n\r\n")
         if fault in ("cache", "comparing-cache"):  # nginx passes a 200 on, and Varnish compares it.
-            condition = self.headers["If-None-Match"]
+            tag = self.headers["If-None-Match"]
             del self.headers["If-None-Match"]
         if fault == "request-lost":
             return
@@ -67,7 +67,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
                 REFUSALS["busy"][2], text)
         else:
             status, headers, text = REFUSALS.get(fault or "") or self.forward(body)
-        if fault == "comparing-cache" and status == 200 and condition in ("*", headers.get("etag", "")):
+        if fault == "comparing-cache" and status == 200 and tag in ("*", headers.get("etag", "")):
             status, text = 304, b""
         if fault == "gateway":
             status, headers, text = 502, {"content-type": "text/html"}, b"<p>x"

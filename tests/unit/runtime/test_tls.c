@@ -333,7 +333,8 @@ TEST(a_fault_is_that_of_the_moment)
 
         ahead = 0;
         assert_true(resume(server, client, &session, &reused));
-        assert_string_equal(last_fault, "certificate is not yet valid");
+        assert_string_equal(last_fault,
+                            X509_verify_cert_error_string(X509_V_ERR_CERT_NOT_YET_VALID));
         ahead = 501;
         assert_true(resume(server, client, &session, &reused));
         assert_null(last_fault);
