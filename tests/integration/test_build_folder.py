@@ -74,6 +74,16 @@ class WithoutApt(unittest.TestCase):
         self.assertRegex(said, "(?s)no apt.*needs micromamba.*https://")
         self.assertCountEqual(os.listdir(self.folder), tools)
 
+    def test_releases_that_are_too_old_lead_to_conda_forge(self):
+        (self.folder / "micromamba").symlink_to("/bin/false")
+        for program, says, words in (("pkg-config", "6.11.4", "RocksDB 6.11.4"),
+                                     ("cmake", "cmake version 3.22.1", "CMake 3.22.1")):
+            (self.folder / program).write_text(f"#!/bin/sh\necho {says}\n")
+            (self.folder / program).chmod(0o755)
+            self.assertRegex(self.fails("deploy/install-packages", "--or-fetch", "build",
+                                        PATH=f"{self.folder}:/usr/bin"),
+                             f"(?s){words}.*micromamba could not install")
+
     def test_missing_and_altered_sources_of_h2o_are_refused(self):
         build = ("deploy/build-h2o", "/nowhere", self.folder / "h2o")
         self.assertIn("could not be got", self.fails(*build, QUORATE_H2O_SOURCE=self.folder))
