@@ -278,7 +278,10 @@ static void start(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effe
                 quo_version_compare(rmw->options.warm, rmw->options.first) > 0;
     if (rmw->warm)
         rmw->seen = quo_version_max(rmw->seen, rmw->options.warm);
-    quo_rmw_request_ballot_version(rmw, effects);
+    if (quo_version_is_none(rmw->options.overtaken))
+        quo_rmw_request_ballot_version(rmw, effects);
+    else
+        quo_rmw_let_rival_finish(rmw, now_us);
 }
 
 void quo_rmw_init(struct quo_rmw *rmw, const struct quo_plan *plan,

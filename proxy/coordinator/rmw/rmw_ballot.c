@@ -111,6 +111,12 @@ static uint64_t backoff_us(struct quo_rmw *rmw)
            (rmw->awaiting != 0 ? round_trip_us(rmw) : 0);
 }
 
+void quo_rmw_let_rival_finish(struct quo_rmw *rmw, uint64_t now_us)
+{
+    rmw->phase = QUO_RMW_BACKOFF;
+    rmw->wake_us = now_us + round_trip_us(rmw);
+}
+
 bool quo_rmw_is_contended(const struct quo_rmw *rmw)
 {
     return rmw->preempted >= (rmw->plan.far_us != 0 ? 1 : QUO_FORWARD_AFTER);

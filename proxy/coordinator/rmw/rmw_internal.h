@@ -83,6 +83,8 @@ bool quo_rmw_prepare_retry(struct quo_rmw *rmw, struct quo_effects *effects);
 void quo_rmw_forward_to_proposer(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* Waits, or forwards the operation, after another proposer has preempted it. May answer. */
 void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+/* Waits before the first ballot, so that a proposer which has its promises is not preempted. */
+void quo_rmw_let_rival_finish(struct quo_rmw *rmw, uint64_t now_us);
 /* Returns whether the vote of PREP or ACC is won. If it is lost, or split and not worth waiting
  * for, the ballot is given up. May answer unless it is won. */
 bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,

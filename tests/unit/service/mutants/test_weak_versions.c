@@ -187,10 +187,19 @@ static struct quo_version refuse_eventual_write(void)
     return nack.promised;
 }
 
+static void let_rival_finish(void)
+{
+    quo_service_run_queued(f.service);
+    fake_expect_nothing(&f);
+    f.mono_us += 100000;
+    quo_service_expire(f.service, f.mono_us);
+}
+
 TEST(without_that_rule_it_needs_consensus)
 {
     quo_mutant_planted = QUO_MUTANT_PROMISE_REFUSES_WEAK;
     refuse_eventual_write();
+    let_rival_finish();
     fake_next(&f, QUO_MESSAGE_PREP);
 }
 
@@ -214,6 +223,7 @@ static bool is_overtaken_write_adopted(int above)
         else
             fake_deliver(&f, store.peer, store.id, &nack);
     }
+    let_rival_finish();
     for (int i = 0; i < 3; i++) {
         const struct fake_frame frame = fake_next(&f, QUO_MESSAGE_PREP);
         assert_int_equal(quo_msg_prep_decode(quo_slice(frame.body, frame.body_len), &prep), QUO_OK);
