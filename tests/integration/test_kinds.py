@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration
 """A refusal for a namespace's kind says which kind can do it, and that advice holds."""
+import json
 import re
 import unittest
 
@@ -32,7 +33,7 @@ class Kinds(ClusterTest):
                         body.replace(b"{ns}", namespace.encode()), headers)
 
                 with self.subTest(path, namespace=refuser):
-                    advice = send(refuser).json["do"]
+                    advice = json.loads(send(refuser).body)["do"]
                     self.assertNotRegex(advice, "|".join(NAMESPACES))
                     kind = re.search(r"quorate namespace add NAME --kind (\w+)$", advice)[1]
                     self.assertLess(send(name_of[kind]).status, 300)
@@ -40,7 +41,7 @@ class Kinds(ClusterTest):
     def test_a_line_break_is_named_as_what_spoils_a_counter(self):
         self.client.put("till", b"100\n")
         answer = self.client.request("POST", "/v1/counters/default/till:add", BY_ONE)
-        self.assertIn("line break", answer.json["do"])
+        self.assertIn("line break", json.loads(answer.body)["do"])
 
 
 if __name__ == "__main__":
