@@ -156,11 +156,12 @@ export class Lease {
         }
     }
 
-    #busy({ slug, status, outcome, etag, ttl, receipt }) {
+    #busy({ slug, status, outcome, etag, ttl, receipt, line, failedLine }) {
         return errorOf({ type: slug, title: 'The lock is not free',
             detail: `Others hold the lock ${this.#key} of namespace ${this.#namespace}, or are ahead ` +
                 'in its queue.',
-            do: 'Try again, or give a longer wait.' }, status, outcome, { etag, ttl, receipt });
+            do: 'Try again, or give a longer wait.' }, status, outcome,
+        { etag, ttl, receipt, line, failedLine });
     }
 
     async #waitForOwnCallers(end) {
