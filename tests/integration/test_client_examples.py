@@ -17,6 +17,7 @@ from traffic.faulty_relay import FaultyRelay
 CLIENTS = ROOT / "api" / "clients"
 README = ROOT / "api" / "docs" / "clients.md"
 OTHER_LANGUAGES = ROOT / "api" / "docs" / "other-languages.md"
+IN_GO = ROOT / "api" / "examples" / "stock.go"
 
 
 def need(program, package):
@@ -41,9 +42,9 @@ class Examples(ClusterTest):
         self.folder.mkdir()
 
     def program(self, page, language, name, number=0):
-        """The path of a file with a whole program that the page has in that language."""
+        """The path of a file with a whole program that the page is, or has in that language."""
         blocks = re.findall(rf"^```{language}\n(.*?)^```", page.read_text(), re.S | re.M)
-        text = [block for block in blocks if "8081" in block][number]
+        text = [block for block in blocks or [page.read_text()] if "8081" in block][number]
         for shown, real in zip(("8080", "8081"), self.ports):
             text = text.replace(shown, real)
         path = self.folder / name
@@ -116,7 +117,7 @@ class Examples(ClusterTest):
     def test_go(self):
         need("go", "golang-go")
         program = self.folder / "stock"
-        self.call("go", "build", "-o", program, self.program(OTHER_LANGUAGES, "go", "stock.go"),
+        self.call("go", "build", "-o", program, self.program(IN_GO, "go", "stock.go"),
                   GOCACHE=str(self.folder / "cache"), GOFLAGS="-mod=mod", GOPROXY="off")
         for account, balance in ("ada", b"100"), ("ben", b"0"):
             self.client.put(f"account/{account}", balance)

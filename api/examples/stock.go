@@ -1,0 +1,91 @@
+// A client with only the standard library; ../docs/other-languages.md explains it.
+package main
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+var proxies = []string{"http://127.0.0.1:8080", "http://127.0.0.1:8081"}
+var passing = map[int]bool{429: true, 500: true, 502: true, 503: true, 504: true}
+var client = http.Client{Timeout: 5 * time.Second}
+var current atomic.Int32
+
+func newKey() string {
+	random := make([]byte, 16)
+	if _, err := rand.Read(random); err != nil {
+		log.Fatal(err)
+	}
+	return fmt.Sprintf(`"%x"`, random)
+}
+
+func send(method, path, body, key string) (int, string) {
+	for attempt, proxy := 0, current.Load(); attempt < 20; attempt++ {
+		request, err := http.NewRequest(method, proxies[proxy]+path, strings.NewReader(body))
+		if err != nil {
+			log.Fatal(err)
+		}
+		if token := os.Getenv("QUORATE_TOKEN"); token != "" {
+			request.Header.Set("Authorization", "Bearer "+token)
+		}
+		if strings.HasPrefix(path, "/v1/batch") {
+			request.Header.Set("Content-Type", "application/x-ndjson")
+		}
+		if key != "" {
+			request.Header.Set("Idempotency-Key", key)
+		}
+		answer, err := client.Do(request)
+		if err == nil {
+			text, err := io.ReadAll(answer.Body)
+			answer.Body.Close()
+			contention := answer.StatusCode == 409 && strings.Contains(string(text), "/problems/contention")
+			if err == nil && !passing[answer.StatusCode] && !contention {
+				return answer.StatusCode, string(text)
+			}
+		} else {
+			log.Print(err)
+		}
+		proxy = (proxy + 1) % int32(len(proxies))
+		current.Store(proxy)
+		time.Sleep(time.Duration(attempt) * 50 * time.Millisecond)
+	}
+	log.Fatalf("unknown outcome of %s %s, Idempotency-Key %s", method, path, key)
+	return 0, ""
+}
+
+func transfer(payment, from, to string, amount uint32) string {
+	var body strings.Builder
+	for _, line := range []map[string]any{
+		{"op": "put", "key": "payment/" + payment, "value": "paid", "if-none-match": "*"},
+		{"op": "add", "key": "account/" + from, "by": -int64(amount), "min": 0, "if-match": "*"},
+		{"op": "add", "key": "account/" + to, "by": amount, "if-match": "*"},
+	} {
+		line["ns"] = "bank"
+		json.NewEncoder(&body).Encode(line)
+	}
+	status, text := send("POST", "/v1/batch?atomic=1", body.String(), newKey())
+	var problem struct{ Line int }
+	if status == 200 {
+		return "paid"
+	} else if status == 412 && json.Unmarshal([]byte(text), &problem) == nil && problem.Line == 1 {
+		return "paid before"
+	}
+	return "refused: " + text
+}
+
+func main() {
+	status, _ := send("PUT", "/v1/kv/bank/k", "one", newKey())
+	_, value := send("GET", "/v1/kv/bank/k", "", "")
+	_, sum := send("POST", "/v1/counters/bank/stock:add", `{"by": -1, "min": 0}`, newKey())
+	_, added := send("POST", "/v1/sets/social/buyers:add", `{"elements": ["ada"]}`, "")
+	fmt.Printf("%d\n%s\n%s%s", status, value, sum, added)
+	fmt.Println(transfer("rent-may", "ada", "ben", 30))
+}
