@@ -404,6 +404,11 @@ class Try(UsedTest):
         self.act("remove", "node-3")
         self.act("status", says="node-5")
         self.assert_whole(client)
+        client.close()
+        self.act("reset", says="empty and ready")
+        self.act("status", says="node-5")
+        self.assertEqual(json.loads(client.request(
+            "GET", "/v1/kv/default?level=all").body)["keys"], [])
         # See test_joining.py and test_try_regions.py for the others.
         self.assertEqual(self.tried | {"try run", "try cut", "try heal"},
                          {name for name in documented_commands() if name.startswith("try ")})
