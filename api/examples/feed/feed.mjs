@@ -5,7 +5,7 @@
  *   following/USER   set       whom they follow
  *   followers/USER   set       who follows them
  *   likes/POST       counter   by the id of the post
- *   news             timeline  who has just posted, for pages that are open
+ *   news/USER        timeline  who of those that they follow has just posted, for their open pages
  */
 import { NotFound } from '../../clients/javascript/quorate.js';
 
@@ -30,11 +30,18 @@ export class Feed {
         }
     }
 
-    // A post must survive the loss of a node. Its notification need not, and is soon stale.
+    // A post must survive the loss of a node. Its notifications need not, and are soon stale.
     async post(user, text) {
         const id = await this.q.append(this.ns, `posts/${user}`, text, { level: 'quorum' });
-        await this.q.append(this.ns, 'news', user, { level: 'quorum;else=eventual', ttl: '1m' });
+        await this.q.post(this.ns, `news/${user}`, user, this.#newsOfFollowers(user),
+            { level: 'quorum;else=eventual', ttl: '1m' });
         return id;
+    }
+
+    // The names are read while the copies are written, so there can be any number of followers.
+    async *#newsOfFollowers(user) {
+        for await (const one of this.q.elements(this.ns, `followers/${user}`, { level: 'quorum' }))
+            yield `news/${one}`;
     }
 
     // The client gives each like an Idempotency-Key, so it counts once even if a proxy dies.
@@ -103,9 +110,9 @@ export class Feed {
         }
     }
 
-    /* Yields the author of each new post, for as long as the program runs. */
-    async *news() {
-        for await (const entry of this.q.followTimeline(this.ns, 'news'))
+    /* Yields the author of each new post in the user's home feed, until the signal is aborted. */
+    async *news(user, signal) {
+        for await (const entry of this.q.followTimeline(this.ns, `news/${user}`, { signal }))
             yield entry.text();
     }
 

@@ -11,7 +11,6 @@ import { Feed } from './feed.mjs';
 const { QUORATE_URL = 'http://127.0.0.1:8080', QUORATE_TOKEN: token } = process.env;
 const quorate = new Quorate(QUORATE_URL.split(/[\s,]+/), { token, timeout: 60000 });
 const page = readFileSync(new URL('index.html', import.meta.url));
-const listeners = new Set();
 
 // What the page may call, with the query's parameters.
 const ACTIONS = {
@@ -37,8 +36,11 @@ async function answer(request, response) {
     if (route === 'GET /') {
         response.writeHead(200, { 'Content-Type': 'text/html; charset=utf-8' }).end(page);
     } else if (route === 'GET /news') {
+        const user = parameter('user'), open = new AbortController();
+        response.on('close', () => open.abort());
         response.writeHead(200, { 'Content-Type': 'text/event-stream' }).flushHeaders();
-        listeners.add(response.on('close', () => listeners.delete(response)));
+        for await (const author of new Feed(quorate, 'social').news(user, open.signal))
+            response.write(`data: ${author}\n\n`);
     } else if (route in ACTIONS) {
         // Each user's session is in a cookie, so their next request can go to any server.
         const cookie = `session-${parameter('user', /^\w{0,30}$/)}=`;
@@ -56,13 +58,10 @@ async function answer(request, response) {
 }
 
 const server = createServer((request, response) => answer(request, response).catch((error) =>
-    response.writeHead(error instanceof TypeError ? 400 : 503, { 'Content-Type': 'text/plain' })
-        .end(error.message)));
+    response.headersSent ? response.end() :
+        response.writeHead(error instanceof TypeError ? 400 : 503, { 'Content-Type': 'text/plain' })
+            .end(error.message)));
 server.listen(Number(process.argv[2] ?? 3000), '127.0.0.1', () => {
     const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
     console.log(`Open http://127.0.0.1:${port}`);
 });
-
-// One waiting read serves all pages.
-for await (const author of new Feed(quorate, 'social').news())
-    listeners.forEach((response) => response.write(`data: ${author}\n\n`));

@@ -57,6 +57,9 @@ arguments:
     right: [[a], !iterator [a]]
     wrong: [~, ada, {a: 1}, [""], [5], [~]]
   keys: *names
+  followers:
+    right: [[a], [], !iterator [a, !hex ff]]
+    wrong: [~, ada, {a: 1}, [""], [5], !iterator [~], !joined [!each [300, $i], [""]]]
   prefix:
     right: ["", !hex ff]
     wrong: [~, 5, [a]]
@@ -199,6 +202,10 @@ outages:
       call: {append: [social, $k, one]}
       not-applied: [{entries: [social, $k], gives: []}]
       done: [{entries: [social, $k], gives: [one]}]
+    post:
+      call: {post: [social, $k, one, [$k/a]]}
+      not-applied: [{entries: [social, $k], gives: []}, {entries: [social, $k/a], gives: []}]
+      done: [{entries: [social, $k], gives: [one]}, {entries: [social, $k/a], gives: [one]}]
     delete_timeline:
       before: [{append: [social, $k, one]}]
       call: {delete_timeline: [social, $k]}
@@ -493,6 +500,26 @@ cases:
     - {delete_entry: [social, $k, $two]}
     - {entries: [social, $k], gives: [{id: $three}, {id: $one}]}
     - {append: [bank, $k, one], raises: NotApplied, error: {slug: kind-mismatch}}
+
+  a post to many timelines:
+    in: *all
+    steps:
+    - {post: [social, $k, hellö, [$k/a, $k/b, $k/a]], ttl: 600, level: all, idempotency_key: $k, as: one, receipt: {acks: 3}}
+    - {post: [social, $k, hellö, !iterator [$k/b, $k/c]], ttl: 600, idempotency_key: $k, gives: $one}
+    - {post: [social, $k, !hex 00ff, [$k/a]], level: "w=3;dw=3", as: two}
+    - {post: [social, $k, !hex 00ff, [$k/c]], entry_id: $two, level: session, gives: $two}
+    - {entries: [social, $k], gives: &posts [{id: $two, value: !hex 00ff},
+        &first {id: $one, value: hellö, content_type: text/plain; charset=utf-8, ttl: !between [1, 601]}]}
+    - {entries: [social, $k/a], gives: *posts}
+    - {entries: [social, $k/b], gives: [*first]}
+    - {entries: [social, $k/c], level: session, gives: *posts}
+    - {delete_post: [social, $k, $two, [$k/a, $k/b, $k/c]]}
+    - {entries: [social, $k], gives: [*first]}
+    - {entries: [social, $k/a], gives: [*first]}
+    - {post: [social, $k, three, [!times [5000, x], $k/d]], level: "quorum;else=eventual", raises: OutcomeUnknown,
+       error: {slug: key-too-long, missing: [!times [5000, x]], entry_id: !matches '^[0-9a-f]{64}$'}}
+    - {entries: [social, $k/d], level: all, gives: [{value: three}]}
+    - {post: [bank, $k, one, [a, b]], raises: NotApplied, error: {slug: kind-mismatch, missing: [a, b], entry_id: ~}}
 
   many keys and counters:
     in: *all

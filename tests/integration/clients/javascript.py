@@ -323,7 +323,7 @@ def _from_json(members: dict[str, Any]) -> Any:
 def _error(facts: dict[str, Any]) -> Exception:
     error: Exception = getattr(quorate, facts["name"])(*(facts[name] for name in FACTS))
     for name in ("receipt", "etag", "value", "line", "failed_line", "earlier_outcome", "operation",
-                 "idempotency_key"):
+                 "idempotency_key", "entry_id", "missing"):
         setattr(error, name, facts.get(_camel(name)))
     setattr(error, "ttl", _seconds(facts.get("ttl")))
     return error

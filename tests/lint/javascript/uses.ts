@@ -34,6 +34,8 @@ export async function feed(q: Quorate, signal: AbortSignal): Promise<void> {
     const id: string = await q.append('social', 'ada', 'hello', { ttl: '1d' });
     for await (const entry of q.entries('social', 'ada', { before: id, limit: 20 }))
         await q.deleteEntry('social', 'ada', entry.id);
+    const post = await q.post('social', 'ada', 'hello', q.elements('social', 'admins'), { ttl: '1d' });
+    await q.deletePost('social', 'ada', post, ['grace']);
     for await (const entry of q.followTimeline('social', 'ada', { after: id, signal }))
         console.log(entry.time.toISOString(), entry.text());
     for await (const { changes, position } of q.followChanges('social', '', { since: null }))

@@ -27,7 +27,7 @@ class _Call:
 
     stop     is set to end the call of a follower, or the wait for a lock; may be None
     is_patient  it retries without a time limit, as a follower does
-    lane     for a lock's own call, what it does; calls take turns only within their lane
+    lane     for a lock's own call or a post's copies, what it does; each lane has its own turns
     headers  replaces the client's function for further headers; may be None
     key      the Idempotency-Key of its write
     is_key_given  the caller has chosen it, and may have sent the write before

@@ -26,6 +26,7 @@ from .lines import AnyLine
 from .lock import LOCK_SECONDS, Lock, _Lease
 from .markers import _with_marker
 from .pages import _entry, _items, _pages, _read_many
+from .posts import Followers, _delete_post, _post
 from .requests import _Request, _about, _as_of, _listing
 from .results import Changes, Entry, OnReceipt, Value
 from .sender import _Sender, _UserSender
@@ -297,6 +298,29 @@ class Quorate:
                          query={**_ttl(ttl), **query}, headers=headers, body=body)
         call = self._sender.begin(timeout, on_receipt, idempotency_key)
         return str(self._sender.write("append", request, call, name).json()["id"])
+
+    def post(self, namespace: str, name: Key, value: Union[bytes, str], followers: Followers, *,
+             content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
+             entry_id: Optional[str] = None, level: Optional[str] = None,
+             idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+             on_receipt: OnReceipt = None) -> str:
+        """Appends an entry to the timeline `name`, copies it to the timelines `followers` under the
+        same id, and returns that id. With an `entry_id` it makes only the copies. The level is for
+        the copies: the entry itself is written at "strong" at least. Only at level "session" do
+        the copies belong to the session. The timeout is for each batch of up to 256.
+
+        After a failure, repeat the call with the error's `idempotency_key` and `entry_id`, for all
+        followers or only the `missing` ones. That brings back copies that were deleted since."""
+        return _post(self._sender, namespace, name, value, followers, content_type, ttl, entry_id,
+                     level, self._sender.begin(timeout, on_receipt, idempotency_key))
+
+    def delete_post(self, namespace: str, name: Key, id: str, followers: Followers, *,
+                    level: Optional[str] = None, timeout: Optional[float] = None,
+                    on_receipt: OnReceipt = None) -> None:
+        """Deletes an entry of the timeline `name`, and its copies in the timelines `followers`.
+        After a failure, repeat the call for all followers or only the error's `missing` ones."""
+        _delete_post(self._sender, namespace, name, id, followers, level,
+                     self._sender.begin(timeout, on_receipt))
 
     def entries(self, namespace: str, name: Key, *, before: Optional[str] = None,
                 after: Optional[str] = None, limit: Optional[int] = None,

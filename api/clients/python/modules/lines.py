@@ -85,9 +85,9 @@ AnyLine = Union[Line, Mapping[str, Any]]
 
 class _Line:
     """One line of a batch, across all attempts to send it. `doubt` is the outcome of an earlier
-    attempt that may have taken effect."""
+    attempt that may have taken effect. An idempotent line needs no Idempotency-Key."""
 
-    def __init__(self, given: AnyLine) -> None:
+    def __init__(self, given: AnyLine, is_idempotent: bool = False) -> None:
         # str() would give the name of an enum's member instead of its text.
         line = {name: str.__str__(member) if isinstance(member, str) else member
                 for name, member in _members_of(given).items()}
@@ -97,6 +97,7 @@ class _Line:
                     if name in line and (name == "dw" or line[name] not in (None, False, "0"))}
         self.is_write = str(line.get("op")) not in READS
         self.is_key_given, self.is_once = "idempotency-key" in line, False
+        self.is_idempotent = is_idempotent
         self.doubt: Optional[str] = None
         self.answer: Dict[str, Any] = {}
         self.operation = str(line.get("op"))

@@ -160,6 +160,8 @@ class AsyncQuorate:
     get_counters = _awaited(Quorate.get_counters)
     delete_counter = _awaited(Quorate.delete_counter)
     append = _awaited(Quorate.append)
+    post = _awaited(Quorate.post)
+    delete_post = _awaited(Quorate.delete_post)
     delete_entry = _awaited(Quorate.delete_entry)
     delete_timeline = _awaited(Quorate.delete_timeline)
     add_elements = _awaited(Quorate.add_elements)

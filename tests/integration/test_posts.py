@@ -1,0 +1,129 @@
+#!/usr/bin/env python3
+# labels: integration plain
+"""post() of both libraries gives each follower each post once, while proxies and a node die."""
+import asyncio
+import itertools
+import unittest
+
+from clients import javascript
+from clients.javascript import quorate
+from cluster import ClusterTest, Threads, wait_until
+
+FOLLOWERS, BATCH = 300, 256
+
+
+class Python(ClusterTest):
+    options = {"proxies": 2}
+
+    def setUp(self):
+        super().setUp()
+        self.urls = [f"http://127.0.0.1:{proxy.http_port}" for proxy in self.cluster.proxies]
+        self.judge = self.enterContext(quorate.Quorate(self.urls, timeout=60))
+        self.followers = [f"{self.prefix}/home/{number}" for number in range(FOLLOWERS)]
+
+    def connect(self):
+        return self.enterContext(quorate.Quorate(self.urls, timeout=1))
+
+    def read(self, names):
+        """Returns the sorted ids and texts of each timeline."""
+        found = {name: [] for name in names}
+        for name, entry in self.judge.merged_entries("social", names, level="all"):
+            found[name].append((entry.id, entry.text))
+        return [sorted(entries) for entries in found.values()]
+
+    def test_each_follower_has_each_post_once(self):
+        def write(number):
+            """One writer repeats only what is missing. The other starts again, as after a crash."""
+            q, level = self.connect(), ("eventual", "quorum")[number]
+            for text in (f"{self.prefix} {number} {count}" for count in itertools.count()):
+                followers, known = self.followers, {"idempotency_key": text} if number else {}
+                while True:
+                    try:
+                        posts.append((q.post("social", self.prefix, text, followers, level=level,
+                                             **known), text))
+                        break
+                    except quorate.QuorateError as error:
+                        errors.append(error)
+                        if number == 0:
+                            followers = error.missing
+                            known = {"idempotency_key": error.idempotency_key,
+                                     "entry_id": error.entry_id}
+                if writers.stop.is_set():
+                    return
+
+        def await_more(events):
+            count = len(events) + 2
+            wait_until(lambda: len(events) >= count, 60, "the writers go on")
+
+        posts, errors = [], []
+        writers = Threads(write, 2)
+        with writers:
+            for node in itertools.cycle(self.cluster.nodes):
+                await_more(posts)
+                node.kill()
+                self.cluster.proxies[0].kill()
+                await_more(posts)
+                self.cluster.proxies[1].kill()
+                await_more(errors)
+                for process in *self.cluster.proxies, node:
+                    process.start()
+                self.cluster.wait_for_links()
+                if any(error.entry_id and error.missing for error in errors):
+                    break
+        self.assertEqual({type(error) for error in errors if error.entry_id},
+                         {quorate.OutcomeUnknown})
+        names = [self.prefix, *self.followers]
+        self.assertEqual(self.read(names), len(names) * [sorted(posts)])
+
+        self.connect().delete_post("social", self.prefix, posts.pop()[0], self.followers,
+                                   timeout=60)
+        self.assertEqual(self.read(names), len(names) * [sorted(posts)])
+
+
+@unittest.skipUnless(javascript.NODE, "node is not installed (package nodejs)")
+class Node(Python):
+    def connect(self):
+        program = javascript.Node()
+        self.addCleanup(program.close)
+        return javascript.Client(program, self.urls, timeout=1)
+
+
+class Iterators(ClusterTest):
+    def setUp(self):
+        super().setUp()
+        self.url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
+        self.q = self.enterContext(quorate.Quorate(self.url, timeout=60))
+
+    def test_names_are_read_one_batch_at_a_time(self):
+        def names():
+            for number in range(3 * BATCH):
+                self.assertLessEqual(number - len(receipts), BATCH)
+                yield f"{self.prefix}/{number}"
+
+        receipts = []
+        self.q.post("social", self.prefix, "hello", names(), on_receipt=receipts.append)
+        self.assertEqual(len(receipts), 1 + 3 * BATCH)
+
+    def test_if_the_names_cannot_be_read_none_is_called_missing(self):
+        def names():
+            yield from (f"{self.prefix}/{number}" for number in range(BATCH + 1))
+            yield from self.q.elements("absent", "followers")
+
+        with self.assertRaises(quorate.OutcomeUnknown) as raised:
+            self.q.post("social", self.prefix, "hello", names())
+        self.assertIsNone(raised.exception.missing)
+        self.assertEqual([entry.id for entry in self.q.entries("social", f"{self.prefix}/0")],
+                         [raised.exception.entry_id])
+
+    def test_asyncio_posts_to_the_elements_of_a_set(self):
+        async def post():
+            async with quorate.AsyncQuorate(self.url, timeout=60) as q:
+                return await q.post("social", "ada", "hello", q.elements("social", self.prefix))
+
+        self.q.add_elements("social", self.prefix, [f"{self.prefix}/grace"])
+        self.assertEqual([asyncio.run(post())],
+                         [entry.id for entry in self.q.entries("social", f"{self.prefix}/grace")])
+
+
+if __name__ == "__main__":
+    unittest.main()
