@@ -136,6 +136,13 @@ arguments:
     right: [~, "", k, !hex ff00]
     wrong: [0, [k], "\ud800"]
   after of items: *start
+  before of keys: &needs_descending
+    right: [~]
+    wrong: [k, 0]
+  before of items: *needs_descending
+  order:
+    right: [~, key, key-desc]
+    wrong: ["", 5, backwards]
   function:
     right: [!function ""]
     wrong: [~, x]
