@@ -179,11 +179,6 @@ foreach(source ${sources})
     quo_add_test(unit.${part}.${short} COMMAND ${Python3_EXECUTABLE} ${source} LABELS ${labels})
 endforeach()
 
-# What a node's engine reaches alone, to compare nodes with.
-add_executable(quorate-bench-engine bench/engine.c)
-target_link_libraries(quorate-bench-engine PRIVATE quo_engine)
-set_target_properties(quorate-bench-engine PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
-
 # What operations cost, counted. Sanitizers and code that is not optimised cost something else.
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUO_SANITIZE)
     add_library(bench-counts MODULE bench/counts.c)

@@ -2,8 +2,6 @@
 add_executable(quorate-bench-load load.c answers.c requests.c samples.c)
 target_link_libraries(quorate-bench-load PRIVATE quo_options)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
-add_executable(quorate-bench-http2 http2.c requests.c samples.c)
-target_link_libraries(quorate-bench-http2 PRIVATE quo_options PkgConfig::NGHTTP2)
 # Only this program needs libbson, so tests/run does without it.
 pkg_check_modules(BSON IMPORTED_TARGET libbson-1.0)
 if(BSON_FOUND)
@@ -15,7 +13,7 @@ if(BSON_FOUND)
 endif()
 add_executable(quorate-bench-wire wire.c samples.c)
 target_link_libraries(quorate-bench-wire PRIVATE quo_options)
-set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-wire
+set_target_properties(quorate-bench-load quorate-bench-wire
     PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 add_library(bench-bank MODULE bank_preload.c)
 target_link_libraries(bench-bank PRIVATE quo_options ${CMAKE_DL_LIBS})
@@ -29,15 +27,14 @@ target_link_libraries(bench.judge PRIVATE quo_options quo_test m)
 quo_add_test(bench.judge LABELS sanitized)
 
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
-set(tools ${QUO_CLUSTER} quorate-bench-load quorate-bench-http2 quorate-bench-ycsb
-    quorate-bench-engine)
+set(tools ${QUO_CLUSTER} quorate-bench-load quorate-bench-ycsb)
 quo_add_test(bench.parts COMMAND ${Python3_EXECUTABLE} ${here}/test_bench.py)
 # These test the benchmark, and no promise of the product.
 quo_add_test(bench.load COMMAND ${Python3_EXECUTABLE} ${here}/test_load.py NEEDS ${tools}
     LABELS integration night)
 # A few rows, so that the command is known to work and answers are right; no test cares how fast.
 quo_add_test(bench.row COMMAND ${Python3_EXECUTABLE} ${here}/run --seconds 1 --rounds 1 --keys 1000
-    --peers=etcd "--only=^quorate: (strong GET$|one key, add w.*64)|YCSB F, strong"
+    --peers=etcd "--only=^quorate: (strong GET|statement)$|YCSB F, strong"
     --folder ${CMAKE_BINARY_DIR}
     NEEDS ${tools} ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)
 quo_add_test(bench.large COMMAND ${Python3_EXECUTABLE} ${here}/run --large --sizes 500 1000
@@ -45,4 +42,5 @@ quo_add_test(bench.large COMMAND ${Python3_EXECUTABLE} ${here}/run --large --siz
     --folder ${CMAKE_BINARY_DIR}
     NEEDS ${tools} ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)
 quo_add_test(bench.feed COMMAND ${Python3_EXECUTABLE} ${here}/run --feed --seconds 1 --rounds 1
-    --authors 100 NEEDS ${tools} ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)
+    --authors 200 --beside-last NEEDS ${tools}
+    ENVIRONMENT QUORATE_NO_INSTALL=1 LABELS integration night)

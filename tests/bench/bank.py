@@ -1,4 +1,4 @@
-"""Transfers that share hot accounts, in Quorate, PostgreSQL and etcd. See README.md.
+"""Transfers that share hot accounts, in Quorate and PostgreSQL. See README.md.
 
 Exit status: 0, or 1 if a transfer of Quorate failed or its accounts do not add up.
 """
@@ -18,10 +18,9 @@ import machine
 import postgres
 from distance import check_books
 from distance_rows import RECORDS, Result, count_failed
-from peers import Etcd, program_of
 from places import read_balances
-from report import markdown_table
-from systems import BIN, NAMESPACES, prepare, quorate_cluster
+from report import markdown_table, publish
+from systems import BIN, HERE, NAMESPACES, prepare, quorate_cluster
 
 CLIENTS = 64
 POSTGRES_CLIENTS = (8, CLIENTS)  # The better result counts.
@@ -47,40 +46,32 @@ class Case:
     is_skewed: bool = False
     is_old: bool = False
     deletes_notes: bool = False
-    is_poor: bool = False  # Many transfers lack the money.
     fee: str = ""  # The name of an account that is in every transfer.
-    settlement: str = ""  # The same, in place of a customer.
 
     @property
     def turn(self) -> int:
         """Returns the number of transfers in one turn of the history."""
         return HISTORY * self.accounts // 2 // TURNS_A_DAY
 
-    def options(self, prefix: str = PREFIX) -> list[object]:
-        return ["--keys", self.accounts, "--prefix", prefix, "--clients", CLIENTS,
+    def options(self) -> list[object]:
+        return ["--keys", self.accounts, "--prefix", PREFIX, "--clients", CLIENTS,
                 *(() if self.is_skewed else ("--uniform",)),
-                *(("--poor",) if self.is_poor else ()),
-                *(("--fee", prefix + self.fee) if self.fee else ()),
-                *(("--settlement", prefix + self.settlement) if self.settlement else ())]
+                *(("--fee", PREFIX + self.fee) if self.fee else ())]
 
     def script(self) -> str:
         """Returns the same transfer for pgbench, whose skew must be above 1."""
         last = self.accounts - 1
         payer = f"random_zipfian(0, {last}, 1.001)" if self.is_skewed else f"random(0, {last})"
-        payee = RECORDS if self.settlement else f"(:a + random(1, {last})) % {self.accounts}"
+        payee = f"(:a + random(1, {last})) % {self.accounts}"
         ids, amounts = (f", {RECORDS + 1}", "-2, 1, 1") if self.fee else ("", "-1, 1")
         return (f"\\set a {payer}\n\\set b {payee}\nselect transfer(gen_random_uuid(), "
                 f"array[:a, :b{ids}]::int[], array[{amounts}]);\n")
 
 
-# The customers' names continue with a digit, which sorts between "-" and "f".
 CASES = [Case("old accounts", is_old=True),
          Case("old accounts, a day later", is_old=True, deletes_notes=True),
-         Case("new accounts"), Case("312 old accounts", 312, is_old=True),
-         Case("Zipfian payers", is_skewed=True), Case("ten accounts", 10),
-         Case("ten accounts with little money", 10, is_poor=True),
-         Case("fee account, sorts last", fee="fee"), Case("fee account, sorts first", fee="-fee"),
-         Case("settlement and fee", fee="fee", settlement="bank")]
+         Case("new accounts"), Case("Zipfian payers", is_skewed=True), Case("ten accounts", 10),
+         Case("a fee account in every transfer", fee="fee")]
 
 
 class Proxies:
@@ -216,7 +207,7 @@ def measure_case(case: Case, arguments: argparse.Namespace) -> tuple[dict[str, l
     programs = {OURS: BIN, **({OTHER: arguments.against.resolve()} if arguments.against else {})}
     with contextlib.ExitStack() as stack:
         theirs = None
-        if "postgres" in arguments.peers and not case.is_poor:
+        if "postgres" in arguments.peers:
             theirs = postgres.Postgres()
             stack.callback(theirs.remove)
             theirs.start()
@@ -232,17 +223,6 @@ def measure_case(case: Case, arguments: argparse.Namespace) -> tuple[dict[str, l
     return results, faults
 
 
-def measure_etcd(cases: list[Case], seconds: int) -> dict[Case, str]:
-    etcd = Etcd()
-    try:
-        etcd.start()
-        return {case: "{per_second:,.0f}".format(**generators.ycsb(
-            etcd, "transfer", *case.options(f"case{number}."), "--seconds", seconds))
-            for number, case in enumerate(cases) if not case.is_poor and not case.deletes_notes}
-    finally:
-        etcd.remove()
-
-
 def cells(results: list[Result], *names: str, digits: int = 0) -> list[str]:
     return [f"{mean(results, name):,.{digits}f}" if results else "" for name in names]
 
@@ -256,23 +236,25 @@ def ratio(first: list[Result], second: list[Result], name: str) -> str:
             f"({min(rounds):.2f} to {max(rounds):.2f})")
 
 
-def print_tables(measured: dict[Case, dict[str, list[Result]]], etcd: dict[Case, str]) -> None:
+def make_tables(measured: dict[Case, dict[str, list[Result]]], has_other: bool) -> str:
     speed = "per_second", "cpu_us", "busiest_us"
-    print(markdown_table(
+    rates = markdown_table(
         ["per second", "Quorate", "CPU µs", "busiest", "p99 ms", "PostgreSQL", "CPU µs", "busiest",
-         "ratio", "etcd"],
+         "ratio"],
         [[case.name, *cells(found[OURS], *speed), f"{mean(found[OURS], 'p99_us') / 1000:.0f}",
           *cells(found["PostgreSQL"], *speed),
-          ratio(found[OURS], found["PostgreSQL"], "per_second"), etcd.get(case, "")]
-         for case, found in measured.items()], True), end="\n\n")
-    print(markdown_table(
-        ["for one transfer, on each node", "rows", "lookups", "bytes", "notes written", "deleted",
-         "per second", "CPU µs of all", f"times that of {OTHER}"],
+          ratio(found[OURS], found["PostgreSQL"], "per_second")]
+         for case, found in measured.items()], True)
+    counts = markdown_table(
+        ["for one transfer, on each node", "rows written", "lookups", "bytes"],
         [[case.name + (f", {OTHER}" if name == OTHER else ""),
-          *cells(found[name], "rows", "lookups", digits=1), *cells(found[name], "bytes"),
-          *cells(found[name], "written", "deleted", digits=1), *cells(found[name], *speed[:2]),
-          ratio(found[OURS], found.get(OTHER, []), "cpu_us") if name == OURS else ""]
-         for case, found in measured.items() for name in (OURS, OTHER) if name in found], True))
+          *cells(found[name], "rows", "lookups", digits=1), *cells(found[name], "bytes")]
+         for case, found in measured.items() for name in (OURS, OTHER) if name in found], True)
+    other = [markdown_table(
+        [f"times that of {OTHER}", "per second", "CPU µs"],
+        [[case.name, *(ratio(found[OURS], found[OTHER], name) for name in speed[:2])]
+         for case, found in measured.items()], True)] if has_other else []
+    return "\n\n".join([rates, counts, *other])
 
 
 def main(words: list[str]) -> int:
@@ -282,8 +264,10 @@ def main(words: list[str]) -> int:
     parser.add_argument("--only", default="", metavar="REGEX", help="cases in whose name it is")
     parser.add_argument("--against", type=pathlib.Path, metavar="FOLDER",
                         help="other programs of Quorate, which take turns with these")
-    parser.add_argument("--peers", default="postgres,etcd", metavar="LIST",
-                        help="what to compare with (postgres,etcd); '' for nothing")
+    parser.add_argument("--peers", default="postgres", choices=("postgres", ""),
+                        help="what to compare with (postgres); '' for nothing")
+    parser.add_argument("--report", action="store_true",
+                        help="also write the tables into README.md")
     parser.add_argument("--folder", type=pathlib.Path, default=pathlib.Path("/var/tmp"),
                         help="on the disk to measure, and open to PostgreSQL's user (/var/tmp)")
     arguments = parser.parse_args(words)
@@ -292,19 +276,20 @@ def main(words: list[str]) -> int:
         parser.error(f"--only matches none of: {'; '.join(case.name for case in CASES)}")
     if arguments.against and not (arguments.against / "quorate-node").exists():
         parser.error(f"--against: {arguments.against} has no quorate-node")
-    if set(arguments.peers.split(",")) - {"postgres", "etcd", ""}:
-        parser.error("--peers takes postgres, etcd, both with a comma between them, or ''")
+    if arguments.report and (arguments.against or not arguments.peers):
+        parser.error("--report is for this release beside PostgreSQL: drop --against and --peers")
     prepare()
-    if not postgres.PROGRAMS or not program_of("etcd"):
-        raise SystemExit("PostgreSQL or etcd is missing: apt install postgresql etcd-server")
+    if arguments.peers and not postgres.PROGRAMS:
+        raise SystemExit("PostgreSQL is missing: apt install postgresql")
     tempfile.tempdir = str(arguments.folder.resolve())
     measured, faults = {}, []
     for case in cases:
         measured[case], found = measure_case(case, arguments)
         faults += found
-    # etcd comes last, because it stays busy for a while after its conflicts.
-    print_tables(measured,
-                 measure_etcd(cases, arguments.seconds) if "etcd" in arguments.peers else {})
+    tables = make_tables(measured, bool(arguments.against))
+    print(tables)
+    if arguments.report:
+        publish(HERE / "README.md", "bank", machine.describe(postgres.SERVER), tables)
     for fault in faults:
         print(f"FAULT: {fault}")
     return 1 if faults else 0

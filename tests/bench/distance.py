@@ -90,7 +90,6 @@ class Run:
         return self.generate(
             system, place, "--workload", row.workload, "--level", row.level, *keys, *row.options,
             *(("--fee", prefix + row.fee) if row.fee else ()),
-            *(("--settlement", prefix + row.settlement) if row.settlement else ()),
             "--clients", clients,
             "--seconds", self.seconds or seconds, "--ramp", self.layout.ramp_ms)
 
@@ -137,7 +136,7 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--only", metavar="REGEX", default="", help="rows whose name matches")
     parser.add_argument("--list", action="store_true", help="print the rows and stop")
     parser.add_argument("--no-etcd", action="store_true", help="measure only Quorate")
-    parser.add_argument("--seconds", type=int, help="of each measurement (1 to 5, by row)")
+    parser.add_argument("--seconds", type=int, help="of each measurement (1 to 4, by row)")
     parser.add_argument("--timeout-ms", type=int, default=1000, help="of the namespaces (1000)")
     parser.add_argument("--report", action="store_true",
                         help="also write the tables into README.md and deploy/docs/zones.md")
@@ -156,13 +155,8 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
 
 
 def describe_run(run: Run, has_etcd: bool, sync_ms: float) -> str:
-    versions = [machine.first_line(BIN / "quorate-proxy", "--version")]
-    if has_etcd:
-        versions.append(machine.first_line("etcd", "--version").replace(" Version:", ""))
-    others = statistics.mean(run.others or [0])
-    return (f"Measured on {time.strftime('%Y-%m-%d')} with {' and '.join(versions)}, on "
-            f"{os.cpu_count()} cores.\nA sync took {sync_ms:.2f} ms, and other processes took "
-            f"{100 * others:.0f} % of the machine.")
+    return (f"{machine.describe(*['etcd'] * has_etcd)} A sync took {sync_ms:.2f} ms, and other "
+            f"processes took {100 * statistics.mean(run.others or [0]):.0f} % of the machine.")
 
 
 def main(words: list[str]) -> int:
@@ -192,7 +186,7 @@ def main(words: list[str]) -> int:
     print("\n\n".join(filter(None, pages.values())))
     if arguments.report:
         for page, text in pages.items():
-            page.write_text(report.replace_between(page.read_text(), text, arguments.layout))
+            report.publish(page, arguments.layout, text)
     for fault in run.faults:
         print(f"FAULT: {fault}", file=sys.stderr)
     return 1 if run.faults else 0

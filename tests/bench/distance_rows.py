@@ -25,7 +25,7 @@ class Layout:
 
 # Between zones, single clients would get in each other's way on the cores and the disk, so they
 # take turns. Zone c is left out there, because it is no different from b.
-LAYOUTS = {"regions": Layout((30, 60, 70), 1500, ((0, 1, 2),), 3, 5, 600),
+LAYOUTS = {"regions": Layout((30, 60, 70), 1500, ((0, 1, 2),), 2, 4, 600),
            "zones": Layout((1, 1, 1), 9000, ((0,), (1,)), 1, 2, 200)}
 
 
@@ -41,7 +41,6 @@ class Row:
     options: tuple[str, ...] = ()
     clients: int = 1  # 1 means one in each place; more are divided among the places.
     fee: str = ""  # The name of the fee account is this, after the prefix of the row.
-    settlement: str = ""  # The same for an account that takes the place of a customer.
     has_etcd: bool = True
 
 
@@ -61,30 +60,17 @@ def _rows_of_levels() -> typing.Iterator[Row]:
                       has_etcd=name == "quorum")
 
 
-def _transfer_row(name: str, accounts: int, clients: int = 1, fee: str = "") -> Row:
+def _transfer_row(name: str, clients: int = 1, fee: str = "") -> Row:
     return Row(name, "transfer", "shared", RECORDS, clients=clients, fee=fee,
-               options=(*UNIFORM, "--accounts", str(accounts)))
+               options=(*UNIFORM, "--accounts", "2"))
 
 
 ROWS = [
     *_rows_of_levels(),
-    Row("PUT strong, existing key", "put", "records", RECORDS, options=UNIFORM),
-    Row("create", "create", "new"),
-    Row("`:add`", "add", "new"),
-    _transfer_row("transfer of 2 keys", 2),
-    _transfer_row("transfer of 5 keys", 5),
-    Row("GET, 64 clients", "C", "records", RECORDS, options=UNIFORM, clients=64),
-    Row("PUT, 64 clients", "put", "new", clients=64),
-    Row("YCSB A, 512 clients", "A", "records", RECORDS, clients=512),
+    _transfer_row("transfer of 2 keys"),
     Row("PUT of one key, 64 clients", "put", "shared", 1, clients=64),
-    _transfer_row("transfers, 64 clients", 2, 64),
-    # The other accounts continue with a digit.
-    _transfer_row("with a fee account that sorts last", 2, 64, fee="fee"),
-    _transfer_row("with a fee account that sorts first", 2, 64, fee="-fee"),
-    dataclasses.replace(_transfer_row("transfers among ten accounts", 2, 64), count=10),
-    dataclasses.replace(_transfer_row("transfers of Zipfian payers", 2, 64), options=()),
-    dataclasses.replace(_transfer_row("with a settlement and a fee account", 2, 64, fee="fee"),
-                        settlement="bank"),
+    _transfer_row("transfers, 64 clients", 64),
+    _transfer_row("with a fee account", 64, fee="fee"),
 ]
 
 

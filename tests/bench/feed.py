@@ -18,20 +18,22 @@ import random
 import re
 import statistics
 import tempfile
+import time
 import typing
 
 import generators
+import libraries
 import machine
 import postgres
-from large_site import proc_number
-from report import markdown_table
-from systems import http_request, prepare, quorate_cluster, write_requests
+from report import markdown_table, publish
+from systems import HERE, LAST, http_request, prepare, quorate_cluster, releases, write_requests
 
 POSTS, COUNTERS, PAGE, CLIENTS = 100, 10, 20, 32
 KEYED_POSTS = 25  # Each author has these in a second timeline, appended with an Idempotency-Key.
-BUSY_EVERY = 25  # One author in so many has a third timeline, which is newer than all others.
+FOLLOWERS, POSTS_A_SECOND_MAX = 100, 1500
 POSTGRES_CLIENTS = (8, CLIENTS)  # The better result counts.
 TEXT = "A post of the usual length. " * 5
+TYPE = "text/plain; charset=utf-8"
 NEWEST = f"select * from posts where author = {{}} order by id desc limit {PAGE}"
 HOME = f"select p.* from authors, lateral ({NEWEST.format('a')}) p order by id desc limit {PAGE}"
 Line: typing.TypeAlias = dict[str, object]
@@ -54,7 +56,6 @@ class Site:
         self.cluster, self.port = cluster, cluster.proxies[0].http_port
         self.ids = collections.defaultdict[object, list[str]](list)
         self.faults = 0
-        self.has_writers = False
 
     def send(self, lines: list[Line]) -> list[tuple[Line, typing.Any]]:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port)) as connection:
@@ -73,32 +74,22 @@ class Site:
                     if line["op"] == "append":
                         ids = self.ids[line["key"]]
                         ids[:] = sorted([*ids, answer["document"]["id"]])[-PAGE:]
-        self.restart(self.cluster.processes())
-
-    def restart(self, processes: list[typing.Any]) -> None:
-        for process in processes:
+        for process in self.cluster.processes():
             process.terminate()
             process.start()
         self.cluster.wait_for_links()
 
     def newest(self, names: list[str]) -> list[str]:
-        if self.has_writers:  # Their ids are not known in advance, so entries are only counted.
-            return PAGE * ['"id":']
         return heapq.nlargest(PAGE, (one for name in names for one in self.ids[name]))
 
-    def page(self, authors: list[int], level: str = "eventual", prefix: str = "p") -> Exchange:
+    def page(self, authors: list[int], prefix: str = "p") -> Exchange:
         name = f"{prefix}{authors[0]}"
-        return (http_request("GET", f"/v1/timelines/social/{name}?limit={PAGE}&level={level}"),
+        return (http_request("GET", f"/v1/timelines/social/{name}?limit={PAGE}&level=eventual"),
                 [*self.newest([name]), f'{TEXT}"}}]'])
 
-    def home(self, authors: list[int], level: str = "eventual", prefix: str = "p") -> Exchange:
-        return self.merge([f"{prefix}{author}" for author in authors], level)
-
-    def uneven_home(self, authors: list[int]) -> Exchange:
-        return self.merge([f"{'p' if one % BUSY_EVERY else 'b'}{one}" for one in authors])
-
-    def merge(self, names: list[str], level: str = "eventual") -> Exchange:
-        return (http_request("POST", f"/v1/timelines/social:merge?limit={PAGE}&level={level}",
+    def home(self, authors: list[int], prefix: str = "p") -> Exchange:
+        names = [f"{prefix}{author}" for author in authors]
+        return (http_request("POST", f"/v1/timelines/social:merge?limit={PAGE}&level=eventual",
                              json.dumps({"names": names}).encode()),
                 [*self.newest(names), f'{TEXT}"}}]'])
 
@@ -108,17 +99,30 @@ class Site:
         write_requests(self.cluster.folder / "answers",
                        ("\n".join(texts).encode() for _, texts in exchanges))
 
-    def measure(self, seconds: int, clients: int) -> list[float]:
-        """Returns the rate, and the processor's microseconds per request in proxy and nodes."""
+    def measure_cost(self, run: typing.Callable[[], float]) -> list[float]:
+        """Returns the processor's microseconds in proxy and nodes for each of the operations that
+        `run` counts."""
         groups = [[one.pid for one in kind] for kind in (self.cluster.proxies, self.cluster.nodes)]
         before = list(map(machine.cpu_seconds, groups))
-        result = generators.load(self.port, self.cluster.folder / "requests", seconds, clients,
-                                 "--answers", self.cluster.folder / "answers")
+        count = run()
         machine.settle(groups[1])
-        self.faults += result["refused"] + result["broken"] + result["unanswered"]
-        return [result["per_second"],
-                *(1e6 * (machine.cpu_seconds(group) - was) / max(result["requests"], 1)
-                  for group, was in zip(groups, before))]
+        return [1e6 * (machine.cpu_seconds(group) - was) / max(count, 1)
+                for group, was in zip(groups, before)]
+
+    def measure(self, seconds: int, steps: int) -> list[float]:
+        """Returns the rate and the cost of operations that take so many requests each."""
+        def run() -> float:
+            result.update(generators.load(
+                self.port, self.cluster.folder / "requests", seconds, CLIENTS, "--answers",
+                self.cluster.folder / "answers", *["--sequential"] * (steps > 1)))
+            return result["requests"] / steps
+
+        result: dict[str, float] = {}
+        cost = self.measure_cost(run)
+        self.faults += int(result["refused"] + result["broken"] + result["unanswered"])
+        if result["wrapped"]:
+            raise SystemExit("some posts were sent twice: raise POSTS_A_SECOND_MAX")
+        return [result["per_second"] / steps, *cost]
 
 
 def get_many(kind: str, names: list[str]) -> bytes:
@@ -136,11 +140,6 @@ def profiles(_: Site, authors: list[int]) -> Exchange:
             [f'"{author} {TEXT}"' for author in authors])
 
 
-def batch_of_likes(_: Site, authors: list[int]) -> Exchange:
-    return (batch({"op": "counter", "key": f"l{author * COUNTERS}"} for author in authors),
-            [f'"document":{{"value":{author + 1}}}' for author in authors])
-
-
 def batch_of_profiles(_: Site, authors: list[int]) -> Exchange:
     return (batch({"op": "get", "key": f"u{author}"} for author in authors),
             [f'"{author} {TEXT}"' for author in authors])
@@ -151,69 +150,59 @@ def fan_out(_: Site, authors: list[int]) -> Exchange:
             [f'"succeeded":{len(authors)},'])
 
 
-@dataclasses.dataclass(frozen=True)
-class Write:
-    """This write changes what a row reads of one author, but not the values that it expects."""
-    line: typing.Callable[[int], Line]
-    sql: str
+def original(_: Site, authors: list[int]) -> Exchange:
+    """This request and the next are those of the libraries' post()."""
+    return (http_request("POST", f"/v1/timelines/social/k{authors[0]}?level=strong", TEXT.encode(),
+                         [f"Content-Type: {TYPE}", f'Idempotency-Key: "{os.urandom(16).hex()}"']),
+            ['{"id":'])
 
 
-POST = Write(lambda author: {"op": "append", "key": f"p{author}", "value": TEXT},
-             f"insert into posts (author, body) values (:a, '{TEXT}')")
-KEYED_POST = Write(lambda author: {**POST.line(author), "key": f"k{author}",
-                                   "idempotency-key": os.urandom(8).hex()}, POST.sql)
-EDIT = Write(lambda author: {"op": "put", "key": f"u{author}", "value": f"{author} {TEXT}"},
-             "update profiles set body = body where id = :a")
-LIKE = Write(lambda author: {"op": "add", "key": f"l{author * COUNTERS}", "by": 0},
-             f"update likes set n = n + 1 where post = :a * {COUNTERS}")
+def copies(_: Site, authors: list[int]) -> Exchange:
+    """The generator cannot pass the original's id on, so this makes one of the same form."""
+    line = json.dumps({"op": "append", "content-type": TYPE, "value": TEXT, "level": "eventual",
+                       "ns": "social", "key": "p%d",
+                       "id": f"{time.time_ns() // 10 ** 6:012x}0000{os.urandom(24).hex()}"},
+                      separators=(",", ":"))
+    return (http_request("POST", "/v1/batch", "\n".join(line % one for one in authors).encode()),
+            [f'"succeeded":{len(authors)},'])
 
 
 @dataclasses.dataclass(frozen=True)
 class Row:
     name: str
     authors: int  # So many take part in one request.
-    exchange: typing.Callable[[Site, list[int]], Exchange]
+    steps: list[typing.Callable[[Site, list[int]], Exchange]]  # The requests of one operation.
     sql: str  # It may use :a, a random author, and the table `authors`.
-    write: Write = POST
 
-    def script(self, authors: int, has_writers: bool) -> str:
+    def script(self, authors: int) -> str:
         some = (f"from (select (:a + 37 * i) % {authors} a "
                 f"from generate_series(1, {self.authors}) i) authors")
-        sql = f"{self.sql.replace('from authors', some)};"
-        if has_writers:
-            sql = f"\\if random(0, 10) = 0\n{self.write.sql};\n\\else\n{sql}\n\\endif"
-        return f"\\set a random(0, {authors - 1})\n{sql}"
+        return f"\\set a random(0, {authors - 1})\n{self.sql.replace('from authors', some)};"
 
     def exchanges(self, site: Site, authors: int, seconds: int) -> list[Exchange]:
-        reads = [self.exchange(site, random.sample(range(authors), self.authors))
-                 for _ in range(5 * authors // self.authors)]
-        if not site.has_writers:
-            return reads
-        # A keyed post writes nothing when it comes again, so the list must last to the end.
-        return [random.choice(reads) if number % 11
-                else (batch([self.write.line(random.randrange(authors))]), ['"succeeded":1,'])
-                for number in range(30000 * seconds)]
+        """Each client gets all steps in their order. A keyed post writes nothing when it comes
+        again, so that list must last to the end."""
+        count = POSTS_A_SECOND_MAX * seconds if original in self.steps else \
+            5 * authors // self.authors
+        return [step(site, random.sample(range(authors), self.authors))
+                for _ in range(count // CLIENTS + 1) for step in self.steps for _ in range(CLIENTS)]
 
 
 PROFILES = "select body from authors, lateral (select body from profiles where id = a limit 1) p"
 LIKES = f"select n from authors join likes on post = a * {COUNTERS}"
-# The row that writes comes last, because it changes what the pages show.
+POST = f"insert into posts (author, body) select a, '{TEXT}' from authors"
+# The rows that write come last, because they change what the pages show.
 ROWS = [
-    Row("a page of 20 posts", 1, Site.page, NEWEST.format(":a")),
-    Row("a page of keyed posts", 1, functools.partial(Site.page, prefix="k"), NEWEST.format(":a"),
-        KEYED_POST),
-    Row("a page at `quorum`", 1, functools.partial(Site.page, level="quorum"), NEWEST.format(":a")),
-    Row("a home feed of 50 authors", 50, Site.home, HOME),
-    Row("a home feed of keyed posts", 50, functools.partial(Site.home, prefix="k"), HOME,
-        KEYED_POST),
-    Row("a home feed of uneven authors", 50, Site.uneven_home, HOME),
-    Row("a home feed at `quorum`", 50, functools.partial(Site.home, level="quorum"), HOME),
-    Row("20 profiles", 20, profiles, PROFILES, EDIT),
-    Row("20 counters", 20, likes, LIKES, LIKE),
-    Row("a batch of 20 profiles", 20, batch_of_profiles, PROFILES, EDIT),
-    Row("a batch of 20 counters", 20, batch_of_likes, LIKES, LIKE),
-    Row("a post to 100 timelines", 100, fan_out,
-        f"insert into posts (author, body) select a, '{TEXT}' from authors")]
+    Row("a page of 20 posts", 1, [Site.page], NEWEST.format(":a")),
+    Row("a page of keyed posts", 1, [functools.partial(Site.page, prefix="k")],
+        NEWEST.format(":a")),
+    Row("a home feed of 50 authors", 50, [Site.home], HOME),
+    Row("a home feed of keyed posts", 50, [functools.partial(Site.home, prefix="k")], HOME),
+    Row("20 profiles", 20, [profiles], PROFILES),
+    Row("20 counters", 20, [likes], LIKES),
+    Row("a batch of 20 profiles", 20, [batch_of_profiles], PROFILES),
+    Row("a post to 100 timelines, plain", FOLLOWERS, [fan_out], POST),
+    Row("a post to 100 timelines, as the libraries send it", FOLLOWERS, [original, copies], POST)]
 
 
 def social_data(authors: int) -> typing.Iterator[Line]:
@@ -222,8 +211,6 @@ def social_data(authors: int) -> typing.Iterator[Line]:
     for number in range(KEYED_POSTS * authors):
         yield {"op": "append", "key": f"k{number % authors}", "value": TEXT,
                "idempotency-key": str(number)}
-    for author in PAGE * list(range(0, authors, BUSY_EVERY)):
-        yield {"op": "append", "key": f"b{author}", "value": TEXT}
     for number in range(COUNTERS * authors):
         yield {"op": "add", "key": f"l{number}", "by": number // COUNTERS + 1}
     for author in range(authors):
@@ -249,54 +236,62 @@ def fill_postgres(theirs: postgres.Postgres, authors: int) -> None:
 def measure_row(site: Site, theirs: postgres.Postgres, row: Row,
                 arguments: argparse.Namespace) -> list[str]:
     authors, seconds = arguments.authors, arguments.seconds
-    script, rounds = row.script(authors, site.has_writers), []
-    site.choose(row.exchanges(site, authors, seconds))
+    script, rounds = row.script(authors), []
     # This warms the caches, which the restart has emptied, and takes longer with more authors.
-    site.measure(max(seconds, authors // 1000), CLIENTS)
+    warming = max(1, authors // 1000)
+    site.choose(row.exchanges(site, authors, warming))
+    site.measure(warming, len(row.steps))
     # The systems take turns, so that a slow minute hits both.
     for _ in range(arguments.rounds):
         site.choose(row.exchanges(site, authors, seconds))
-        rounds.append((*site.measure(seconds, CLIENTS),
+        rounds.append((*site.measure(seconds, len(row.steps)),
                        max(theirs.measure(script, one, seconds) for one in POSTGRES_CLIENTS)))
     ratios = [one[0] / max(one[-1], 1) for one in rounds]
     return [row.name, *(f"{statistics.median(column):,.0f}" for column in zip(*rounds)),
             f"**{statistics.median(ratios):.2f}**", f"{min(ratios):.2f} to {max(ratios):.2f}"]
 
 
-def compare(site: Site, rows: list[Row], arguments: argparse.Namespace) -> None:
+def compare(site: Site, rows: list[Row], arguments: argparse.Namespace) -> str:
     if not postgres.PROGRAMS:
         raise SystemExit("PostgreSQL is missing: apt install postgresql")
-    theirs = postgres.Postgres(standbys=1)
+    theirs = postgres.Postgres()
     try:
         theirs.start()
         fill_postgres(theirs, arguments.authors)
         site.fill(social_data(arguments.authors))
-        site.has_writers = arguments.writes
-        print(markdown_table(
+        return markdown_table(
             ["per second", "Quorate", "proxy µs", "nodes µs", "PostgreSQL", "ratio", "its range"],
-            [measure_row(site, theirs, row, arguments) for row in rows], True))
+            [measure_row(site, theirs, row, arguments) for row in rows], True)
     finally:
         theirs.remove()
 
 
-def measure_sizes(site: Site, seconds: int) -> None:
-    """Shows what a merged page costs as names, timelines and entries grow."""
-    lines, proxy = [], site.cluster.proxies[0]
-    for prefix, length, size in (("a", 5, len(TEXT)), ("b", 100, len(TEXT)), ("c", 3, 65536)):
-        site.fill({"op": "append", "key": f"{prefix}{number % 1000}",
-                   "value": os.urandom((size - len(TEXT)) // 2).hex() + TEXT}
-                  for number in range(1000 * length))
-        for names in (100, 1000):
-            site.restart([proxy])
-            idle = proc_number(proxy, "status", "VmHWM")
-            site.choose([site.home(random.sample(range(1000), names), prefix=prefix)
-                         for _ in range(20)])
-            rate, *used = site.measure(seconds, 1)
-            lines.append([f"{length} of {size:,} bytes", f"{names:,}", f"{1000 / rate:.1f}",
-                          *(f"{one / 1000:.1f}" for one in used),
-                          f"{(proc_number(proxy, 'status', 'VmHWM') - idle) / 1024:.0f}"])
-    print(markdown_table(["entries of each timeline", "names", "ms", "proxy ms", "nodes ms",
-                          "more MiB in the proxy"], lines, True))
+def compare_libraries(site: Site, arguments: argparse.Namespace) -> str:
+    """Measures what a post costs the servers through post(), and as a batch of appends through the
+    library of the last release."""
+    def send_all(post: typing.Callable[[list[str]], object]) -> int:
+        names = [[f"p{one}" for one in random.sample(range(arguments.authors), FOLLOWERS + 1)]
+                 for _ in range(100 * arguments.seconds)]
+        with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
+            return len(list(pool.map(post, names)))
+
+    def append_all(names: list[str]) -> None:
+        answers = old.batch([{"op": "append", "ns": "social", "key": name, "value": TEXT,
+                              "content-type": TYPE, "level": "eventual"} for name in names])
+        site.faults += any(answer["status"] != 201 for answer in answers)
+
+    new, old = (libraries.copy_libraries(commit, site.cluster.folder / name).Quorate(
+        f"http://127.0.0.1:{site.port}", timeout=60)
+        for name, commit in (("new", ""), ("old", releases.COMMITS[LAST])))
+    ways = {"post()": lambda names: new.post("social", names[0], TEXT, names[1:], level="eventual"),
+            f"batch() of {LAST}": append_all}
+    rounds = [[site.measure_cost(functools.partial(send_all, way)) for way in ways.values()]
+              for _ in range(arguments.rounds)]
+    costs = [[float(statistics.median(part)) for part in zip(*found)] for found in zip(*rounds)]
+    return markdown_table(
+        ["a post to 100 timelines", "proxy µs", "nodes µs", "times the last"],
+        [[name, *(f"{one:,.0f}" for one in cost), f"{sum(cost) / sum(costs[-1]):.2f}"]
+         for name, cost in zip(ways, costs)], True)
 
 
 def main(words: list[str]) -> int:
@@ -307,9 +302,9 @@ def main(words: list[str]) -> int:
     parser.add_argument("--only", default="", metavar="REGEX", help="rows in whose name it is")
     parser.add_argument("--memory", default="auto", metavar="BYTES",
                         help="memory_bytes of each node (auto, which is the default of a node)")
-    parser.add_argument("--writes", action="store_true", help="with one write for ten reads")
-    parser.add_argument("--sizes", action="store_true",
-                        help="merged pages of 100 and 1,000 names instead, with one client")
+    parser.add_argument("--beside-last", action="store_true",
+                        help="also compare the cost of a post with that in the last library")
+    parser.add_argument("--report", action="store_true", help="also write the table into feed.md")
     parser.add_argument("--folder", type=pathlib.Path, default=pathlib.Path("/var/tmp"),
                         help="for the data of both, and open to PostgreSQL's user (/var/tmp)")
     arguments = parser.parse_args(words)
@@ -323,10 +318,12 @@ def main(words: list[str]) -> int:
     with quorate_cluster.Cluster(environment={"QUORATE_NODE_MEMORY_BYTES": arguments.memory},
                                  proxy_settings="") as cluster:
         site = Site(cluster)
-        if arguments.sizes:
-            measure_sizes(site, arguments.seconds)
-        else:
-            compare(site, rows, arguments)
+        table = compare(site, rows, arguments)
+        print(table, flush=True)
+        if arguments.report:
+            publish(HERE / "feed.md", "feed", machine.describe(postgres.SERVER), table)
+        if arguments.beside_last:
+            print(f"\n{compare_libraries(site, arguments)}")
     if site.faults:
         print(f"FAULT: {site.faults} answers were wrong or missing")
     return 1 if site.faults else 0

@@ -1,6 +1,7 @@
 """A cluster with default settings and a bank, for `run --flood`."""
 import concurrent.futures
 import os
+import json
 import pathlib
 import random
 import time
@@ -8,19 +9,22 @@ import typing
 
 import generators
 import large_site
-import transfers
 from flood_disks import Disks
 from systems import fill, http_request, write_requests
 
 ACCOUNTS, BANK_RATE = 1000, 100
-LINES = [f"Content-Type: {transfers.LINES}"]
+LINES = ["Content-Type: application/x-ndjson"]
 Result: typing.TypeAlias = dict[str, typing.Any]
+
+
+def bank_lines(*lines: dict[str, object]) -> bytes:
+    return b"".join(json.dumps({"ns": "bank", **line}).encode() + b"\n" for line in lines)
 
 
 def bank_transfers(count: int) -> typing.Iterator[bytes]:
     for number in range(count):
         payer, payee = random.sample(range(ACCOUNTS), 2)
-        yield http_request("POST", "/v1/batch?atomic=1", transfers.lines(
+        yield http_request("POST", "/v1/batch?atomic=1", bank_lines(
             {"op": "add", "key": f"account-{payer}", "by": -1},
             {"op": "add", "key": f"account-{payee}", "by": 1}),
             [*LINES, f'Idempotency-Key: "{time.time_ns()}-{number}"'])

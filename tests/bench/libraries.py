@@ -13,9 +13,10 @@ import sys
 import time
 from typing import Any, Callable, Iterator
 
+import machine
 import peers
-from report import markdown_table
-from systems import ROOT, prepare, quorate_cluster
+from report import markdown_table, publish
+from systems import HERE, ROOT, prepare, quorate_cluster
 
 CALLS = ("read", "write", "20 keys", "page of 20")
 COUNT, TASKS, VALUE = 200, 20, 100 * "x"
@@ -129,6 +130,8 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="run --libraries", description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="in which the clients take turns (5)")
     parser.add_argument("--beside", metavar="COMMIT", help="also measure the libraries of this one")
+    parser.add_argument("--report", action="store_true",
+                        help="also write the table into libraries.md")
     arguments = parser.parse_args(words)
     if arguments.rounds < 1:
         parser.error("it needs at least one round")
@@ -146,6 +149,9 @@ def main(words: list[str]) -> int:
             raise SystemExit("Redis did not start")
         folders = {name: cluster.folder / f"library{place}" for place, name in enumerate(commits)}
         modules = {name: copy_libraries(commits[name], folders[name]) for name in commits}
-        print(markdown_table(["client", *CALLS], list(rows(
-            cluster.proxies[0].http_port, redis_port, folders, modules, arguments.rounds)), True))
+        table = markdown_table(["client", *CALLS], list(rows(
+            cluster.proxies[0].http_port, redis_port, folders, modules, arguments.rounds)), True)
+    print(table)
+    if arguments.report:
+        publish(HERE / "libraries.md", "libraries", machine.describe(sys.executable, "node"), table)
     return 0

@@ -4,8 +4,7 @@
  * system that stalls is charged for all that should have been sent meanwhile. Debian has nothing
  * that does this: wrk is a closed loop, wrk2 is not packaged, and h2load --rps counts from the
  * sending.
- *   - what depends on the last answer: a compare-and-set sends the tag that its last one brought.
- *   - Redis: several commands a request (SET and WAIT), which redis-benchmark cannot do.
+ *   - with a check of what each answer says (--answers).
  *
  * Requests come ready made from a file (requests.h), so that no system costs the generator more
  * than another. Prints one line of JSON. It counts connections that the server ended after an
@@ -33,11 +32,10 @@
 #define DRAIN (2 * SECOND) /* how long answers are waited for after the end */
 
 static struct {
-    unsigned port, connections, seconds, rate, replies, expect;
-    int64_t least;
-    const char *requests, *answers, *before, *tag_after, *body;
-    bool resp, sequential;
-} options = {.connections = 64, .seconds = 1, .replies = 1, .expect = 2};
+    unsigned port, connections, seconds, rate, expect;
+    const char *requests, *answers, *body;
+    bool sequential;
+} options = {.connections = 64, .seconds = 1, .expect = 2};
 
 struct connection {
     int fd; /* -1: closed */
@@ -50,15 +48,14 @@ struct connection {
 };
 
 static struct {
-    struct requests requests, answers, before;
+    struct requests requests, answers;
     struct connection *connections;
     struct connection **idle; /* a ring */
     size_t idle_first, idle_count, open;
     int epoll;
-    bool preparing;
     uint64_t start, end, due, sent;
     struct samples samples;
-    size_t answered, succeeded, refused, broken, closed, unanswered, wrapped, prepared;
+    size_t answered, succeeded, refused, broken, closed, unanswered, wrapped;
     uint64_t chance;
 } load;
 
@@ -113,9 +110,6 @@ static void disconnect(struct connection *connection)
 
 static void break_off(struct connection *connection)
 {
-    if (load.preparing) {
-        errx(1, "a connection broke before the measurement");
-    }
     disconnect(connection);
     load.broken++;
     if (connection->request) {
@@ -141,13 +135,6 @@ static void send_rest(struct connection *connection)
     }
 }
 
-/* How many of the requests are a connection's own, those whose numbers are its number modulo the
- * connections: the tags of these keys are nobody else's. */
-static size_t own(const struct connection *connection, const struct requests *from)
-{
-    return (from->count + options.connections - 1 - connection->number) / options.connections;
-}
-
 static uint64_t chance(void)
 {
     load.chance ^= load.chance << 13;
@@ -158,21 +145,18 @@ static uint64_t chance(void)
 
 static struct request *choose(struct connection *connection)
 {
-    struct requests *from = load.preparing ? &load.before : &load.requests;
-    if (!options.tag_after && !options.sequential && !load.preparing) {
+    const struct requests *from = &load.requests;
+    if (!options.sequential) {
         return &from->all[chance() % from->count];
     }
-    size_t count = own(connection, from);
-    if (count == 0) {
-        errx(2, "a connection has no requests of its own");
+    /* A connection's own requests are those whose numbers are its number modulo the connections. */
+    size_t own = (from->count + options.connections - 1 - connection->number) / options.connections;
+    if (own == 0) {
+        errx(2, "%zu requests are too few", from->count);
     }
     size_t turn = connection->turns++;
-    if (load.preparing || options.sequential) {
-        load.wrapped += turn == count;
-    } else {
-        turn = chance();
-    }
-    return &from->all[connection->number + turn % count * options.connections];
+    load.wrapped += turn == own;
+    return &from->all[connection->number + turn % own * options.connections];
 }
 
 static void start(struct connection *connection, uint64_t since)
@@ -187,24 +171,6 @@ static void start(struct connection *connection, uint64_t since)
     connection->since = since;
     connection->sent = 0;
     send_rest(connection);
-}
-
-/* The tag, in quotes, behind options.tag_after goes into the next request of the same key. */
-static void keep_tag(const struct connection *connection, size_t size)
-{
-    struct requests *from = load.preparing ? &load.before : &load.requests;
-    char *tag = load.requests.all[connection->request - from->all].tag;
-    const char *found =
-        tag ? memmem(connection->in, size, options.tag_after, strlen(options.tag_after)) : NULL;
-    if (!found) {
-        return;
-    }
-    found += strlen(options.tag_after);
-    const char *close = memchr(found + 1, '"', size - (size_t)(found + 1 - connection->in));
-    if (*found == '"' && close && close - found < TAG_SIZE) {
-        memset(tag, ' ', TAG_SIZE);
-        memcpy(tag, found, (size_t)(close - found) + 1);
-    }
 }
 
 /* Whether the answer has the texts that --answers lists for its request, in their order. */
@@ -228,9 +194,8 @@ static bool is_good(const struct connection *connection, const struct answer *an
 {
     bool status = options.expect < 10 ? answer->status / 100 == (int)options.expect
                                       : answer->status == (int)options.expect;
-    return status && answer->least >= options.least &&
-           (load.preparing || !options.answers || has_expected_texts(connection, answer->size)) &&
-           (load.preparing || !options.body ||
+    return status && (!options.answers || has_expected_texts(connection, answer->size)) &&
+           (!options.body ||
             memmem(connection->in, answer->size, options.body, strlen(options.body)));
 }
 
@@ -238,9 +203,6 @@ static void finish(struct connection *connection, const struct answer *answer)
 {
     uint64_t now = now_ns();
     bool good = is_good(connection, answer);
-    if (options.tag_after) {
-        keep_tag(connection, answer->size);
-    }
     connection->have -= answer->size;
     memmove(connection->in, connection->in + answer->size, connection->have);
     if (answer->closes || connection->sent < connection->request->size) {
@@ -248,16 +210,6 @@ static void finish(struct connection *connection, const struct answer *answer)
         load.closed++;
     }
     connection->request = NULL;
-    if (load.preparing) {
-        if (!good) {
-            errx(1, "a request before the measurement was answered %d", answer->status);
-        }
-        load.prepared++;
-        if (connection->turns < own(connection, &load.before)) {
-            start(connection, now);
-        }
-        return;
-    }
     load.refused += !good;
     if (now < load.end) {
         load.answered++;
@@ -289,9 +241,7 @@ static void take(struct connection *connection)
     enum answer_state state = ANSWER_BROKEN;
     if (got > 0 && connection->request) {
         connection->have += (size_t)got;
-        state = options.resp
-                    ? answer_resp(connection->in, connection->have, options.replies, &answer)
-                    : answer_http(connection->in, connection->have, &answer);
+        state = answer_http(connection->in, connection->have, &answer);
     }
     if (state == ANSWER_BROKEN) {
         break_off(connection);
@@ -323,9 +273,6 @@ static uint64_t dispatch(uint64_t now)
 
 static bool is_over(uint64_t now)
 {
-    if (load.preparing) {
-        return load.prepared == load.before.count;
-    }
     if (load.open == 0 || now < load.end) {
         return load.open == 0;
     }
@@ -338,7 +285,7 @@ static void run(void)
     struct epoll_event events[256];
     for (;;) {
         uint64_t now = now_ns();
-        uint64_t rest = load.preparing ? SECOND : dispatch(now);
+        uint64_t rest = dispatch(now);
         if (is_over(now)) {
             return;
         }
@@ -392,21 +339,11 @@ static void open_connections(void)
     }
 }
 
-/* Every request of --before once; then those that are measured. */
 static void run_all(void)
 {
-    load.preparing = load.before.count > 0;
-    if (load.preparing) {
-        for (size_t i = 0; i < options.connections; i++) {
-            start(&load.connections[i], 0);
-        }
-        run();
-        load.preparing = false;
-    }
     load.start = load.due = now_ns();
     load.end = load.start + options.seconds * SECOND;
     for (size_t i = 0; i < options.connections; i++) {
-        load.connections[i].turns = 0;
         if (options.rate > 0) {
             make_idle(&load.connections[i]);
         } else {
@@ -433,14 +370,10 @@ static const struct argp_option argp_options[] = {
     {"seconds", 's', "N", 0, "to measure (1)", 0},
     {"rate", 'r', "N", 0, "requests a second, all connections together; 0: a closed loop (0)", 0},
     {"requests", 'f', "FILE", 0, "what to send", 0},
-    {"before", 'b', "FILE", 0, "what to send once before, in order, and not to measure", 0},
     {"sequential", 'q', 0, 0, "send them in order; otherwise by chance", 0},
-    {"tag-after", 't', "TEXT", 0, "a quoted tag stands there in answers: put it for '@@...'", 0},
     {"body", 'y', "TEXT", 0, "what has to be in every answer", 0},
     {"answers", 'A', "FILE", 0, "for each request, lines that its answer has in this order", 0},
     {"expect", 'e', "STATUS", 0, "a status, or the first digit of one (2)", 0},
-    {"resp", 'R', "REPLIES", 0, "speak RESP, with so many replies a request", 0},
-    {"least", 'l', "N", 0, "RESP: integers less than this are refusals", 0},
     {0},
 };
 
@@ -465,27 +398,14 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case 'A':
         options.answers = value;
         break;
-    case 'b':
-        options.before = value;
-        break;
     case 'q':
         options.sequential = true;
-        break;
-    case 't':
-        options.tag_after = value;
         break;
     case 'y':
         options.body = value;
         break;
     case 'e':
         options.expect = number(value);
-        break;
-    case 'R':
-        options.resp = true;
-        options.replies = number(value);
-        break;
-    case 'l':
-        options.least = number(value);
         break;
     case ARGP_KEY_END:
         if (!options.requests || options.port == 0 || options.connections == 0) {
@@ -504,21 +424,11 @@ int main(int argc, char **argv)
     argp_parse(&argp, argc, argv, 0, NULL, NULL);
     load.chance = now_ns() | 1;
     load.requests = read_requests(options.requests);
-    if (options.before) {
-        load.before = read_requests(options.before);
-    }
     if (options.answers) {
         load.answers = read_requests(options.answers);
         if (load.answers.count != load.requests.count) {
             errx(2, "there have to be as many answers as requests");
         }
-    }
-    bool owned = options.tag_after || options.sequential || options.before;
-    if (owned && load.requests.count < options.connections) {
-        errx(2, "%zu requests are too few", load.requests.count);
-    }
-    if (options.before && load.before.count != load.requests.count) {
-        errx(2, "there have to be as many requests before as later");
     }
     open_connections();
     run_all();

@@ -7,7 +7,6 @@ import resource
 import subprocess
 import time
 
-from peers import PROGRAMS, program_of
 from systems import BIN, ROOT
 
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -23,31 +22,20 @@ def first_line(*command):
     return (run.stdout or run.stderr).split("\n")[0].strip()
 
 
-def package(name):
-    return first_line("dpkg-query", "-W", "-f", "${Version}", name)
-
-
 def rocksdb():
     """Returns the name of the library that the measured nodes load."""
     loaded = subprocess.run(["ldd", BIN / "quorate-node"], capture_output=True, text=True).stdout
     return "".join(re.findall(r"^\s*(librocksdb\S*)", loaded, re.M))
 
 
-def facts(options):
+def describe(*programs):
+    """Returns the sentence that stands above published tables. `programs` are the peers'."""
     cpu = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
-    memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    changed = first_line("git", "status", "--porcelain", "--untracked-files=no")
-    return {
-        "date": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()),
-        "machine": f"{os.cpu_count()} cores, {cpu.group(1) if cpu else platform.machine()}, "
-                   f"{memory / 2 ** 30:.0f} GiB, {platform.system()} {platform.release()}",
-        "commit": first_line("git", "rev-parse", "--short=12", "HEAD")
-                  + (" and changes" if changed else ""),
-        **{name: first_line(program_of(name), "--version") if program_of(name) else "not there"
-           for name in PROGRAMS},
-        **{name: package(name) for name in ("libh2o-evloop0.13", "wrk", "nghttp2-client")},
-        "rocksdb": rocksdb(),
-        "load": round(os.getloadavg()[0], 2), **options}
+    versions = [f"{os.path.basename(program)} " + re.search(
+        r"\d+\.\d+[^\s,]*", first_line(program, "--version"))[0]
+        for program in (BIN / "quorate-proxy", *programs)]
+    return (f"Measured on {time.strftime('%Y-%m-%d')} with {', '.join(versions)} and {rocksdb()},\n"
+            f"on {os.cpu_count()} cores ({cpu[1] if cpu else platform.machine()}).")
 
 
 def cpu_seconds(pids):

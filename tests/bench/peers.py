@@ -5,11 +5,9 @@ import http.client
 import json
 import shutil
 import socket
-import struct
 
 import generators
-from systems import (BIN, TAG, VALUE_BYTES, System, fill, http_request, protobuf, quorate_cluster,
-                     value)
+from systems import BIN, System, quorate_cluster
 
 PROGRAMS = {"etcd": ("etcd",), "mongodb": ("mongod",), "redis": ("valkey-server", "redis-server")}
 
@@ -67,59 +65,6 @@ class Etcd(System):
     def key(name):
         return base64.b64encode(name.encode()).decode()
 
-    @classmethod
-    def put(cls, name, size=VALUE_BYTES):
-        return cls.post("put", f'{{"key":"{cls.key(name)}",'
-                        f'"value":"{base64.b64encode(value(size)).decode()}"}}')
-
-    @classmethod
-    def range(cls, name, serializable=False):
-        more = ',"serializable":true' if serializable else ""
-        return cls.post("range", f'{{"key":"{cls.key(name)}"{more}}}')
-
-    @classmethod
-    def swap(cls, name):
-        """A put on condition that nobody else has put since the last."""
-        key, text = cls.key(name), base64.b64encode(value()).decode()
-        return cls.post("txn", f'{{"compare":[{{"target":"MOD","key":"{key}","result":"EQUAL",'
-                        f'"mod_revision":{TAG.decode()}}}],"success":[{{"request_put":'
-                        f'{{"key":"{key}","value":"{text}"}}}}]}}')
-
-    @staticmethod
-    def post(what, body):
-        return http_request("POST", f"/v3/kv/{what}", body.encode(),
-                            ["Content-Type: application/json"])
-
-    @classmethod
-    def grpc_put(cls, name, size=VALUE_BYTES):
-        return cls.call("Put", protobuf(1, name.encode()) + protobuf(2, value(size)))
-
-    @classmethod
-    def grpc_range(cls, name):
-        return cls.call("Range", protobuf(1, name.encode()))
-
-    @classmethod
-    def grpc_serializable_range(cls, name):
-        return cls.call("Range", protobuf(1, name.encode()) + protobuf(7, 1))
-
-    @staticmethod
-    def call(method, message):
-        """A call over gRPC: its message comes behind a flag and its size."""
-        return (f"POST /etcdserverpb.KV/{method} HTTP/1.1\r\nContent-Type: application/grpc\r\n"
-                f"TE: trailers\r\n\r\n").encode() + struct.pack(">BI", 0, len(message)) + message
-
-    def fill(self, name, count, size):
-        fill(self.port, (self.put(f"{name}-{i}", size) for i in range(count)), size)
-
-    def check(self, name, count, size):
-        for i in (0, count - 1):
-            answer = self.ask(self.port, "/v3/kv/range", {"key": self.key(f"{name}-{i}")})
-            if len(base64.b64decode(answer.get("kvs", [{}])[0].get("value", ""))) != size:
-                raise SystemExit(f"etcd: {name}-{i} is not there: {str(answer)[:200]}")
-
-    def warm(self, name, count, _size):
-        fill(self.port, (self.range(f"{name}-{i}") for i in range(count)))
-
 
 class Redis(System):
     """One that takes writes and syncs each before it answers, and two replicas that do likewise."""
@@ -160,27 +105,9 @@ class Redis(System):
                 return s.recv(1 << 20)
         return b""
 
-    @staticmethod
-    def commands(*commands):
-        pieces = []
-        for words in commands:
-            pieces.append(b"*%d\r\n" % len(words))
-            pieces += [b"$%d\r\n%b\r\n" % (len(word), word) for word in words]
-        return b"".join(pieces)
-
-    def fill(self, name, count, size):
-        fill(self.port, (self.commands((b"SET", f"{name}-{i}".encode(), value(size)))
-                         for i in range(count)), size, good=b"+OK", bad=(b"-",))
-
-    def check(self, name, count, size):
-        for i in (0, count - 1):
-            answer = self.ask(self.commands((b"STRLEN", f"{name}-{i}".encode())))
-            if answer != b":%d\r\n" % size:
-                raise SystemExit(f"redis: {name}-{i} is not there: {answer!r}")
-
 
 class MongoDB(System):
-    """A replica set, asked at its primary. It has only the records of YCSB."""
+    """A replica set, asked at its primary."""
     dialect = "mongodb"
 
     def __init__(self, name="mongodb"):

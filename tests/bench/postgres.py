@@ -14,6 +14,7 @@ from generators import percentile
 from systems import HERE, quorate_cluster
 
 PROGRAMS = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), default=None)
+SERVER = f"{PROGRAMS}/postgres"
 # PostgreSQL refuses to run as root.
 USER = "nobody" if os.geteuid() == 0 else None
 # There are three copies, and a commit waits for two of them, as a strong write does in Quorate.
@@ -21,12 +22,12 @@ SERVERS = ("primary", "standby-1", "standby-2")
 
 
 class Postgres:
-    def __init__(self, disks: dict[str, Disk] | None = None, standbys: int = 2,
+    def __init__(self, disks: dict[str, Disk] | None = None,
                  parent: pathlib.Path | None = None) -> None:
         """`disks` has one for each of SERVERS, if they are not to share the usual one."""
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="postgres-", dir=parent))
         self.disks = disks or dict.fromkeys(SERVERS, Disk(self.folder, {}))
-        self.standbys, self.ports = SERVERS[1:1 + standbys], quorate_cluster.Ports()
+        self.standbys, self.ports = SERVERS[1:], quorate_cluster.Ports()
         self.port, self.servers = self.ports.take(), list[subprocess.Popen[bytes]]()
         self.address = ("-h", "127.0.0.1", "-p", self.port, "-U", "bank")
 

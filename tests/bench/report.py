@@ -1,17 +1,11 @@
 """What a run found, as tables: for the terminal, and the same in Markdown."""
 import statistics
 
-from goals import GOALS, judge
+from systems import LAST
 
 BEGIN, END = "<!-- results -->", "<!-- end of results -->"
-GROUPS = {
-    "ycsb": "YCSB", "alone": "One client", "one key": "One key", "pauses": "A member fails",
-    "levels": "Levels", "conditions": "Conditions and counters", "timelines": "Timelines",
-    "statements": "An account's statement",
-    "protocols": "HTTP/2 and gRPC", "ceilings": "Ceilings", "failures": "Failures",
-    "moves": "Adding a node", "values": "Sizes of values", "connections": "Connections",
-    "rates": "Fixed rates",
-    "nodes": "Nodes", "keys": "Keys", "cache": "Data and cache", "tls": "TLS", "memory": "Memory"}
+GROUPS = {"ycsb": "YCSB", "pauses": "A member fails", "levels": "Levels",
+          "statements": "A page of 20 entries"}
 HEAD = ["", "per second", "spread", "CPU µs", "p50 ms", "p99 ms", "p99.9 ms", "bad", ""]
 # These members of a measurement are the sums of its turns.
 SUMS = ("requests", "us", "refused", "broken", "failed", "wrong", "stale", "lost")
@@ -39,14 +33,6 @@ def spread_of(values):
     return (max(values) - min(values)) / middle if middle else 0
 
 
-def blur(first, second):
-    """Returns "" if the medians of two series differ by more than the spread of either. Otherwise
-    it returns what to show instead of their ratio."""
-    low, high = sorted(map(statistics.median, (first, second)))
-    spread = max(spread_of(first), spread_of(second))
-    return f"within the spread of {spread:.0%}" if spread and high <= low * (1 + spread) else ""
-
-
 class Results:
     """All measurements, in the order in which rows were first measured."""
 
@@ -66,18 +52,11 @@ class Results:
 
     def cells(self, row_id):
         runs = self.runs[row_id]
-        if "per_second" not in runs[0]:
-            return None
         rates = [run["per_second"] for run in runs]
         middle = statistics.median(rates)
         marks = " ".join(filter(None, [
             "loaded" if any(run["loaded"] for run in runs) else "",
-            "behind" if any(run.get("unanswered") for run in runs) else "",
-            f"mean {self.median(row_id, 'mean_us') / 1000:.2f} ms" if "mean_us" in runs[0] else "",
-            *(self.ycsb_marks(row_id) if "writes" in runs[0] else []),
-            f"groups of {self.median(row_id, 'at_once'):.0f}" if "at_once" in runs[0] else "",
-            "wrapped" if any(run.get("wrapped") for run in runs)
-            and "cold" in row_id else ""]))
+            *(self.ycsb_marks(row_id) if "writes" in runs[0] else [])]))
         return [row_id, f"{middle:,.0f}", f"{spread_of(rates):.0%}", self.cost(row_id),
                 *(self.time(row_id, field) for field in ("p50_us", "p99_us", "p999_us")),
                 f"{sum(bad(run) for run in runs):,}", marks]
@@ -105,42 +84,10 @@ class Results:
         return f"{self.median(row_id, field) / 1000:.2f}"
 
     def tables(self):
-        """(title, head, rows) of each group."""
+        """(title, rows) of each group."""
         for group, title in GROUPS.items():
-            rows = [self.cells(row_id) for row_id in self.groups.get(group, [])]
-            rows = [row for row in rows if row]
-            if rows:
-                yield title, HEAD, rows
-        if "idle: memory" in self.runs:
-            yield "Memory", ["", "KiB"], [
-                [text, f"{self.median('idle: memory', field) / 1024:,.1f}"]
-                for text, field in (("node at start, resident", "node_bytes"),
-                                    ("proxy at start, resident", "proxy_bytes"),
-                                    ("idle connection", "connection_bytes"))]
-
-    def goal_row(self, goal):
-        series = []
-
-        def median(row_id, field):
-            series.append([run[field] for run in self.runs[row_id]])
-            return self.median(row_id, field)
-
-        value, reached = judge(goal, median)
-        if value is None:
-            return None
-        blurred = blur(*series) if len(series) == 2 else ""
-        # Another run could put a ratio this close to its goal on the other side of it.
-        low, high = sorted((value, goal.limit))
-        is_open = len(series) == 2 and high < low * (1 + max(map(spread_of, series)))
-        return [goal.text, f"{goal.sign} {goal.limit:.3g}{goal.unit}",
-                blurred or f"{value:.3g}{goal.unit}",
-                "undecided" if is_open else "reached" if reached else "not reached"]
-
-    def goal_rows(self):
-        return list(filter(None, map(self.goal_row, GOALS)))
-
-
-GOAL_HEAD = ["goal", "wanted", "measured", ""]
+            if group in self.groups:
+                yield title, list(map(self.cells, self.groups[group]))
 
 
 def cpu_us(run):
@@ -168,29 +115,27 @@ def markdown_table(head, rows, ends_with_number=False):
                      for row in [head, align, *rows])
 
 
-def as_text(results, facts):
-    parts = [", ".join(f"{name} {fact}" for name, fact in facts.items())]
-    parts += [f"{title}\n{plain_table(head, rows)}" for title, head, rows in results.tables()]
-    if results.goal_rows():
-        parts.append(f"Goals\n{plain_table(GOAL_HEAD, results.goal_rows())}")
-    return "\n\n".join(parts)
+def as_text(results, description):
+    return "\n\n".join([description, *(f"{title}\n{plain_table(HEAD, rows)}"
+                                       for title, rows in results.tables())])
 
 
-def page_table(head, rows):
-    """The page has fewer columns than the terminal, and shows bad answers among the marks."""
-    if head != HEAD:
-        return markdown_table(head, rows)
-    return markdown_table([*head[:PAGE_COLUMNS], ""], [
+def page_table(rows):
+    """The page has fewer columns than the terminal, and shows bad answers among the marks. It is
+    about this release, and leaves out the last one."""
+    return markdown_table([*HEAD[:PAGE_COLUMNS], ""], [
         [*cells[:PAGE_COLUMNS], marks if count == "0" else f"{count} bad {marks}".strip()]
-        for *cells, count, marks in rows])
+        for *cells, count, marks in rows if not cells[0].startswith(LAST)])
 
 
-def as_markdown(results, facts, pictures):
-    parts = ["; ".join(f"{name}: {fact}" for name, fact in facts.items()) + "."]
-    parts += [f"### {title}\n\n{page_table(head, rows)}"
-              for title, head, rows in results.tables()]
-    parts += [f"![{title}]({path})" for title, path in pictures]
-    return "\n\n".join(parts)
+def as_markdown(results, description):
+    return "\n\n".join([description, *(f"### {title}\n\n{page_table(rows)}"
+                                       for title, rows in results.tables())])
+
+
+def publish(page, name, *parts):
+    """Replaces what the page has between the markers of this name."""
+    page.write_text(replace_between(page.read_text(), "\n\n".join(parts), name))
 
 
 def replace_between(document, text, name="results"):

@@ -3,7 +3,6 @@
 #include <err.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 struct requests read_requests(const char *path)
 {
@@ -12,9 +11,6 @@ struct requests read_requests(const char *path)
     if (!file) {
         err(2, "%s", path);
     }
-    char marker[TAG_SIZE + 1];
-    memset(marker, '@', TAG_SIZE);
-    marker[TAG_SIZE] = '\0';
     size_t size;
     while (fscanf(file, "%zu", &size) == 1 && fgetc(file) == '\n') {
         if ((requests.count & (requests.count - 1)) == 0) {
@@ -26,8 +22,7 @@ struct requests read_requests(const char *path)
             errx(2, "%s: request %zu is cut off", path, requests.count);
         }
         bytes[size] = '\0';
-        requests.all[requests.count++] =
-            (struct request){.bytes = bytes, .size = size, .tag = strstr(bytes, marker)};
+        requests.all[requests.count++] = (struct request){.bytes = bytes, .size = size};
     }
     fclose(file);
     if (requests.count == 0) {

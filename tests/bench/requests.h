@@ -4,12 +4,9 @@
 
 #include <stddef.h>
 
-#define TAG_SIZE 40 /* of the marker, forty '@', that the tag in quotes and blanks replace */
-
 struct request {
     char *bytes; /* and a zero byte behind them */
     size_t size;
-    char *tag; /* the marker in the bytes; NULL: there is none */
 };
 
 struct requests {

@@ -8,15 +8,13 @@ from systems import write_requests
 @dataclasses.dataclass
 class Row:
     """`run(context)` measures once. `data`: (name, count, size) of what has to be there before.
-    `expect`: whether answers other than those expected are a fault. `once`: it counts and does not
-    time, so that one round tells all. `place`: where it stands among the rows of all systems."""
+    `once`: it is measured in the first round only. `place`: where it stands among the rows of all
+    systems."""
     system: str
     name: str
     group: str
     run: typing.Callable
     data: tuple = ()
-    goal: bool = False
-    expect: bool = True
     once: bool = False
     place: int = 0
 
@@ -27,12 +25,10 @@ class Row:
 
 @dataclasses.dataclass
 class Context:
-    """What a row is given: `system` runs, `folder` is for files of requests, `seen` for what rows
-    want to know of each other."""
+    """What a row is given: `system` runs, `folder` is for files of requests."""
     system: typing.Any
     seconds: int
     folder: typing.Any
-    seen: dict
 
     def file(self, name: str, requests: typing.Callable) -> typing.Any:
         """A file of requests, made when it is first asked for."""

@@ -5,10 +5,8 @@ Each keeps its data while it is stopped, so that every round starts it anew.
 import contextlib
 import http.client
 import itertools
-import json
 import os
 import pathlib
-import re
 import shutil
 import signal
 import socket
@@ -31,12 +29,10 @@ FILL_CONNECTIONS, FILL_BATCH, FILL_BYTES = 64, 50, 1 << 22  # at most so much un
 NAMESPACES = [{"id": 1, "name": "default", "kind": "mixed"},
               {"id": 2, "name": "bank", "kind": "cas"}, {"id": 3, "name": "social", "kind": "crdt"},
               {"id": 4, "name": "lww", "kind": "lww"}]
-TAG = b"@" * 40  # where the load generator puts the tag of the last answer
 
 
 def path_of(key):
-    """Keys are in the namespace that they begin with, most in `default`."""
-    return f"/v1/kv/{'lww' if key.startswith('lww-') else 'default'}/{key}"
+    return f"/v1/kv/default/{key}"
 
 
 def value(size=VALUE_BYTES):
@@ -50,13 +46,6 @@ def http_request(method, path, body=b"", headers=()):
     return "\r\n".join(lines).encode() + b"\r\n\r\n" + body
 
 
-def protobuf(number, payload):
-    """A field of a message: bytes, at most 127, or a small number."""
-    if isinstance(payload, int):
-        return bytes([number << 3, payload])
-    return bytes([number << 3 | 2, len(payload)]) + payload
-
-
 def write_requests(path, requests):
     """The form that load.c and requests.lua read."""
     with open(path, "wb") as file:
@@ -65,7 +54,7 @@ def write_requests(path, requests):
     return path
 
 
-def fill(port, requests, size=VALUE_BYTES, good=b"HTTP/1.1 2", bad=(b"HTTP/1.1 4", b"HTTP/1.1 5")):
+def fill(port, requests, size=VALUE_BYTES):
     """Sends every request once, over many connections at a time, and insists on success."""
     count = min(FILL_CONNECTIONS, FILL_BYTES // size)
     sockets = [socket.create_connection(("127.0.0.1", port), 60) for _ in range(count)]
@@ -84,10 +73,10 @@ def fill(port, requests, size=VALUE_BYTES, good=b"HTTP/1.1 2", bad=(b"HTTP/1.1 4
                 break
         for s, count in sent:
             received = b""
-            while received.count(good) < count:
+            while received.count(b"HTTP/1.1 2") < count:
                 piece = s.recv(1 << 16)
                 received += piece
-                if not piece or any(word in received for word in bad):
+                if not piece or b"HTTP/1.1 4" in received or b"HTTP/1.1 5" in received:
                     raise SystemExit(f"a write was refused: {received[-500:]!r}")
     for s in sockets:
         s.close()
@@ -153,48 +142,18 @@ class System:
 
 
 class Quorate(System):
-    """`relay`: milliseconds by which a relay delays the third node, each way; None: no relay.
-    `dead`: nodes killed once all are up. `tls`: HTTPS at tls_port, beside HTTP.
-    `memory`: memory_bytes of each node; None: the least, as in the tests."""
+    """Three nodes with the default memory, and a proxy with one event loop."""
     dialect = "quorate"
     programs = BIN
-
-    def __init__(self, name, engine="rocksdb", nodes=3, settings="", relay=None, dead=0, tls=False,
-                 memory=None):
-        super().__init__(name)
-        self.environment = {"QUORATE_NODE_MEMORY_BYTES": memory} if memory else {}
-        self.engine, self.node_count, self.relay, self.dead = engine, nodes, relay, dead
-        self.settings, self.tls_port = settings, self.ports.take() if tls else None
-        self.cluster = None
-        self.came = 0  # nodes that were added, each under a name of its own
-
-    def tls_settings(self):
-        key, certificate = self.folder / "key.pem", self.folder / "certificate.pem"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                        "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost", "-days", "9",
-                        "-keyout", key, "-out", certificate], check=True, capture_output=True)
-        return (f'tls : {{ port = {self.tls_port}; certificate = "{certificate}"; '
-                f'key = "{key}"; }};')
+    cluster = None
 
     def start(self):
         if self.cluster is None:
             self.cluster = quorate_cluster.Cluster(
-                nodes=self.node_count, namespaces=NAMESPACES, programs=self.programs,
-                environment=self.environment,
-                node_settings=f'engine = "{self.engine}";\n{self.settings}',
-                proxy_settings="loops = 1;\n" + (self.tls_settings() if self.tls_port else ""))
-            if self.relay is not None:
-                self.relay_port = self.ports.take()
-                with open(self.cluster.nodes[2].config, "a") as config:
-                    config.write(f"listen : {{ port = {self.relay_port}; }};\n")
-        if self.relay is not None:
-            self.spawn(*quorate_cluster.delaying_relay(self.cluster.nodes[2].port, self.relay_port,
-                                                       self.relay))
-            self.await_port(self.cluster.nodes[2].port)
+                namespaces=NAMESPACES, programs=self.programs, proxy_settings="loops = 1;\n",
+                environment={"QUORATE_NODE_MEMORY_BYTES": "auto"})
         self.cluster.start()
         self.port = self.cluster.proxies[0].http_port
-        for node in self.cluster.nodes[self.node_count - self.dead:]:
-            node.kill()
 
     def pids(self):
         return super().pids() + [p.pid for p in (self.cluster.processes() if self.cluster else [])
@@ -205,18 +164,11 @@ class Quorate(System):
         return self.cluster.nodes[0].pid
 
     def fill(self, name, count, size):
-        def request(number):
-            if name.startswith("timeline-"):
-                return http_request("POST", f"/v1/timelines/social/{name}?level=eventual",
-                                    value(size))
-            return http_request("PUT", path_of(f"{name}-{number}?level=strong&timeout=30s"),
-                                value(size))
-        fill(self.port, map(request, range(count)), size)
+        fill(self.port, (http_request("PUT", path_of(f"{name}-{i}?level=strong&timeout=30s"),
+                                      value(size)) for i in range(count)), size)
 
     def check(self, name, count, size):
         """What was filled in is still there."""
-        if self.engine == "null" or name.startswith("timeline-"):
-            return
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
         for i in (0, count - 1):
             connection.request("GET", path_of(f"{name}-{i}?level=strong"))
@@ -227,46 +179,8 @@ class Quorate(System):
         connection.close()
 
     def warm(self, name, count, _size):
-        if self.engine != "null" and not name.startswith("timeline-"):
-            fill(self.port, (http_request("GET", path_of(f"{name}-{i}?level=all&timeout=30s"))
-                             for i in range(count)))
-
-    def debt(self):
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
-        connection.request("GET", "/v1/cluster/debt?timeout=5s")
-        owed = json.loads(connection.getresponse().read())
-        connection.close()
-        return (owed["hints"] + owed["pairs_differing"] + owed["trees_not_ready"]
-                + owed["unreachable"])
-
-    def committed(self):
-        """(groups, records in them) that the nodes have put on disk."""
-        pages = [node.get("/metrics")[2].decode() for node in self.cluster.nodes]
-        return [sum(int(re.search(rf"^quorate_node_{name}_total (\d+)", page, re.M)[1])
-                    for page in pages) for name in ("commits", "committed")]
-
-    def operate(self, *arguments):
-        """Runs the operator's command."""
-        run = subprocess.run(
-            [ROOT / "deploy" / "quorate", "--url", f"http://127.0.0.1:{self.port}", *arguments,
-             "--yes"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            text=True, check=False, timeout=300)
-        if run.returncode != 0:
-            raise RuntimeError(f"the cluster was not changed: {run.stdout[-2000:]}")
-
-    @contextlib.contextmanager
-    def one_more_node(self):
-        """What is done inside is done while partitions move to it. Afterwards it goes again. The
-        command does not wait meanwhile: an operator's has a machine of its own."""
-        self.came += 1
-        node = self.cluster.start_waiting_node(self.node_count + self.came)
-        adding = "add", f"{node.name}=127.0.0.1:{node.port}"
-        self.operate(*adding, "--no-wait")
-        yield
-        self.operate(*adding)
-        self.operate("remove", node.name)
-        node.terminate()
-        self.cluster.nodes.remove(node)
+        fill(self.port, (http_request("GET", path_of(f"{name}-{i}?level=all&timeout=30s"))
+                         for i in range(count)))
 
     def session_token(self, paths):
         """Returns the token of a session that has written these paths."""
@@ -297,8 +211,8 @@ class EarlierRelease(Quorate):
     """The release or the commit that is its name, optimised, but without a profile and with the
     system's RocksDB."""
 
-    def __init__(self, name, memory=None):
-        super().__init__(name, memory=memory)
+    def __init__(self, name):
+        super().__init__(name)
         self.programs = releases.build(name, optimised=True)
 
 
@@ -309,13 +223,9 @@ def prepare():
         return
     BIN.mkdir(parents=True, exist_ok=True)
     (BIN / "log").write_text("")
-    # The engine alone is a ceiling only if it has the release's RocksDB.
-    rocksdb = build(ROOT / "deploy" / "fetch-rocksdb", ROOT / "build") \
-        if shutil.which("micromamba") else ""
-    build(ROOT / "deploy" / "configure", "release", BIN, "-U*ROCKSDB*",
-          f"-DCMAKE_PREFIX_PATH={rocksdb}")
+    build(ROOT / "deploy" / "configure", "release", BIN)
     build("cmake", "--build", BIN, "--target", "test-clock", "test-disk", "chaos-relay",
-          "bench-bank", *(f"quorate-bench-{name}" for name in tools()))
+          "bench-bank", "quorate-bench-load", "quorate-bench-ycsb", "quorate-bench-wire")
     unpack_release()
 
 
@@ -343,9 +253,3 @@ def unpack_release():
     for program in releases.PROGRAMS:
         (BIN / program).unlink(missing_ok=True)
         (BIN / program).symlink_to(folder / "bin" / program)
-
-
-def tools():
-    """Programs that are built to measure with. That of the engine is there where its source is."""
-    engine = ["engine"] if (HERE / "engine.c").exists() else []
-    return ["load", "http2", "ycsb", "wire", *engine]

@@ -6,42 +6,26 @@ import importlib.machinery
 import importlib.util
 import io
 import pathlib
-import re
 import subprocess
 import sys
 import tempfile
 import unittest
 import unittest.mock
-import xml.dom.minidom
 
 sys.dont_write_bytecode = True
-import charts  # noqa: E402
 import distance  # noqa: E402
 import distance_rows  # noqa: E402
 import generators  # noqa: E402
-import goals  # noqa: E402
 import instructions  # noqa: E402
-import picture  # noqa: E402
 import report  # noqa: E402
 import ycsb_rows  # noqa: E402
-from rows import PEERS, SYSTEMS, Etcd, Redis, Row, all_rows  # noqa: E402
-from systems import TAG, http_request, protobuf, write_requests  # noqa: E402
+from rows import PEERS, SYSTEMS, Row, all_rows  # noqa: E402
+from systems import HERE, LAST, http_request, write_requests  # noqa: E402
 
 RUN = pathlib.Path(__file__).with_name("run")
 _loader = importlib.machinery.SourceFileLoader("run", str(RUN))
 COMMAND = importlib.util.module_from_spec(importlib.util.spec_from_loader("run", _loader))
 _loader.exec_module(COMMAND)
-
-H2LOAD = """
-finished in 1.00s, 303422.00 req/s, 30.20MB/s
-requests: 303422 total, 303678 started, 303422 done, 303400 succeeded, 22 failed, 3 errored, \
-1 timeout
-status codes: 303400 2xx, 0 3xx, 20 4xx, 2 5xx
-traffic: 30.20MB (31662432) total, 5.06MB (5308912) headers (space savings 90%), \
-20.00MB (30342200) data
-                     min         max         mean         sd        +/- sd
-time for request:      110us     11.50ms       840us       410us    80.10%
-"""
 
 
 def run_of(row, rate, p99=1000, **more):
@@ -57,21 +41,6 @@ class Generators(unittest.TestCase):
         self.assertEqual(generators.percentile(numbers, 0.99), 100)
         self.assertEqual(generators.percentile([7], 0.999), 7)
 
-    def test_h2load_is_read(self):
-        result = generators.parse_h2load(H2LOAD)
-        self.assertEqual(result["per_second"], 303422)
-        self.assertEqual(result["refused"], 22)
-        self.assertEqual(result["broken"], 4)
-        self.assertEqual((result["mean_us"], result["max_us"]), (840, 11500))
-        self.assertAlmostEqual(result["body_bytes"], 100, places=0)
-
-    def test_h2load_expects_what_it_is_told(self):
-        self.assertEqual(generators.parse_h2load(H2LOAD, 4)["refused"], 303402)
-
-    def test_h2load_that_says_nothing_is_a_failure(self):
-        with self.assertRaises(RuntimeError):
-            generators.parse_h2load("segmentation fault")
-
     def test_requests_are_framed(self):
         with tempfile.TemporaryDirectory() as folder:
             path = write_requests(pathlib.Path(folder, "f"), [b"ab\n", b""])
@@ -81,10 +50,6 @@ class Generators(unittest.TestCase):
         self.assertEqual(http_request("PUT", "/k", b"abc", ["A: b"]),
                          b"PUT /k HTTP/1.1\r\nHost: x\r\nA: b\r\nContent-Length: 3\r\n\r\nabc")
         self.assertNotIn(b"Length", http_request("GET", "/k"))
-        self.assertEqual(Redis.commands((b"SET", b"k", b"vv")),
-                         b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2\r\nvv\r\n")
-        self.assertIn(TAG, Etcd.swap("k"))
-        self.assertEqual(protobuf(1, b"key") + protobuf(7, 1), b"\n\x03key8\x01")
 
 
 class Rows(unittest.TestCase):
@@ -99,25 +64,12 @@ class Rows(unittest.TestCase):
 
     def test_systems_take_turns_and_members_fail_last(self):
         chosen = COMMAND.selected(argparse.Namespace(
-            keys=1, peers="etcd", goals=False, only="YCSB A, strong$|is killed"))
+            keys=1, peers="etcd", only="YCSB A, strong$|is killed"))
         turns = COMMAND.turns([row for rows in chosen.values() for row in rows], 5)
         self.assertEqual([(row.system, row.group, *rest) for row, *rest in turns], [
             ("quorate", "ycsb", 2, False), ("etcd", "ycsb", 2, False),
             ("quorate", "ycsb", 3, True), ("etcd", "ycsb", 3, True),
             ("quorate", "pauses", 5, True), ("etcd", "pauses", 5, True)])
-
-    def test_the_goals_ask_for_rows_that_are_theirs(self):
-        theirs = {row.id for row in all_rows(100000) if row.goal}
-        asked = set()
-
-        def medians(row_id, field):
-            asked.add(row_id)
-            return 1
-
-        for goal in goals.GOALS:
-            goal.value(medians)
-        self.assertEqual(asked - {"engine alone: PUT on disk"},
-                         theirs - {"engine alone: PUT on disk"})
 
 
 class Report(unittest.TestCase):
@@ -130,38 +82,10 @@ class Report(unittest.TestCase):
     def test_medians(self):
         self.assertEqual(self.results.median("quorate: strong PUT", "per_second"), 200)
 
-    def test_goals_are_judged(self):
-        judged = {goal.text: goals.judge(goal, self.results.median) for goal in goals.GOALS}
-        self.assertEqual(judged["strong PUT, to etcd put over JSON"], (5, True))
-        self.assertEqual(judged["strong PUT, p99, to etcd put"], (0.25, True))
-        self.assertEqual(judged["strong GET, to etcd linearizable range over JSON"], (None, None))
-
-    def test_http2_goal_takes_the_lesser(self):
-        def medians(ours, ceiling):
-            return lambda row_id, _: ceiling if row_id.startswith("null") else ours
-        self.assertEqual(goals.http2_goal(medians(300000, 900000)), 1)
-        self.assertEqual(goals.http2_goal(medians(60000, 100000)), 1)
-
     def test_tables_mark_what_was_wrong(self):
-        self.results.add(run_of("quorate: eventual PUT", 9, at_once=40.4))
-        text = report.as_text(self.results, {"seconds": 1})
-        self.assertRegex(text, r"quorate: eventual PUT +9 .* 0  groups of 40\n")
+        text = report.as_text(self.results, "")
         self.assertRegex(text, r"quorate: strong PUT +200 +100% +5000\.0 +0\.50 +1\.00 +2\.00 +0\n")
-        self.assertRegex(text, r"etcd: put +40 .* 2  loaded\n")
-        self.assertRegex(text, r"strong PUT, to etcd put over JSON +>= 5x +5x  undecided")
-
-    def test_a_ratio_within_the_spread_is_not_shown(self):
-        for row in ("redis: SET + WAIT 1", "etcd: gRPC, put"):
-            self.results.add(run_of(row, 150))
-        text = report.as_text(self.results, {})
-        self.assertRegex(text, r"WAIT 1 +>= 0.8x +within the spread of 100%  undecided")
-        self.assertRegex(text, r"over gRPC +>= 3x +within the spread of 100%  not reached")
-
-    def test_a_goal_is_decided_only_beyond_the_spread(self):
-        for rate, wanted in ((20, "10x  reached"), (50, "4x  undecided"), (80, "2.5x  undecided")):
-            self.setUp()
-            self.results.add(run_of("etcd: gRPC, put", rate))
-            self.assertRegex(report.as_text(self.results, {}), f"over gRPC +>= 3x +{wanted}")
+        self.assertRegex(text, r"etcd: put +40 .* 2  loaded$")
 
     def test_turns_make_one_measurement(self):
         whole = report.joined([run_of("", 100, 1000, lost=1), run_of("", 200, 9000, lost=2),
@@ -171,16 +95,24 @@ class Report(unittest.TestCase):
 
     def test_markdown_replaces_what_is_between_the_markers(self):
         old = f"before\n{report.BEGIN}\nold\n{report.END}\nafter\n"
-        new = report.replace_between(old, report.as_markdown(self.results, {}, [("P", "p.svg")]))
-        self.assertTrue(new.startswith(f"before\n{report.BEGIN}\n\n"))
-        self.assertTrue(new.endswith(f"![P](p.svg)\n\n{report.END}\nafter\n"))
+        new = report.replace_between(old, report.as_markdown(self.results, "Measured."))
+        self.assertTrue(new.startswith(f"before\n{report.BEGIN}\n\nMeasured."))
+        self.assertTrue(new.endswith(f"loaded |\n\n{report.END}\nafter\n"))
         self.assertNotIn("old", new)
         self.assertEqual(report.replace_between(new, "x").count("x"), 1)
 
-    def test_the_page_shows_bad_answers_and_no_goals(self):
-        text = report.as_markdown(self.results, {}, [])
+    def test_each_report_has_its_place(self):
+        for page, names in (("README.md", ("results", "statements", "bank")),
+                            ("feed.md", ("feed",)), ("libraries.md", ("libraries",))):
+            for name in names:
+                self.assertIn("new table",
+                              report.replace_between((HERE / page).read_text(), "new table", name))
+
+    def test_the_page_shows_bad_answers_and_only_this_release(self):
+        self.results.add(run_of(f"{LAST}: strong PUT", 1))
+        text = report.as_markdown(self.results, "")
         self.assertIn("| etcd: put | 40 | 0% | 25000.0 | 0.50 | 4.00 | 2 bad loaded |", text)
-        self.assertNotIn("reached", text)
+        self.assertNotIn(LAST, text)
 
     def test_markdown_has_as_many_cells_as_its_head(self):
         lines = report.markdown_table(report.HEAD, [self.results.cells("etcd: put")]).split("\n")
@@ -198,7 +130,7 @@ class Distance(unittest.TestCase):
 
     def test_the_limit_depends_on_level_and_place(self):
         for name, limits in (("GET session", [0, 0, 0]), ("PUT eventual", [1, 1, 1]),
-                             ("GET quorum", [30, 30, 60]), ("create", [31, 31, 61]),
+                             ("GET quorum", [30, 30, 60]), ("PUT strong", [31, 31, 61]),
                              ("PUT all", [61, 71, 71])):
             self.assertEqual([distance_rows.find_limit(self.ROWS[name], self.REGIONS, place, 1)
                               for place in range(3)], limits, name)
@@ -207,10 +139,11 @@ class Distance(unittest.TestCase):
         results = {
             (self.ROWS["PUT strong"], "Quorate"): [place_of(31), place_of(62), place_of(61)],
             (self.ROWS["PUT strong"], "etcd"): [place_of(32), place_of(0, requests=0), place_of(9)],
-            (self.ROWS["PUT, 64 clients"], "Quorate"): [place_of(5, failed=2), place_of(7, lost=1)]}
+            (self.ROWS["with a fee account"], "Quorate"): [place_of(5, failed=2),
+                                                           place_of(7, lost=1)]}
         text = distance_rows.make_comparison(results, self.REGIONS, 1)
         self.assertIn("| PUT strong | 31/31/61 | 31/62/61 | 2.00 | 32/none/9.0 |", text)
-        self.assertIn("| PUT, 64 clients | 200 (3 failed) | 14 |", text)
+        self.assertIn("| with a fee account | 200 (3 failed) | 14 |", text)
         self.assertIn("| `strong` |  | 31/62/61 |", distance_rows.make_levels_table(results))
 
     def test_accounts_must_add_up(self):
@@ -231,69 +164,21 @@ class Distance(unittest.TestCase):
                               report.replace_between(page.read_text(), "new table", name))
 
 
-class Pictures(unittest.TestCase):
-    def test_ticks_cover_what_is_shown(self):
-        for low, high, logarithmic in ((3, 70, True), (1, 1, True), (0.02, 9000, True),
-                                       (0, 17, False), (0, 0.3, False)):
-            ticks = picture.ticks(low, high, logarithmic)
-            self.assertEqual(ticks, sorted(set(ticks)))
-            self.assertLessEqual(ticks[0], low)
-            self.assertGreaterEqual(ticks[-1], high * 0.999999)
-            self.assertLessEqual(len(ticks), 13)
-
-    def test_places_are_inside(self):
-        svg = picture.line_chart("T < U", "x", "y", {"a & b": [(1, 5), (1000, 70000)], "c": []},
-                                 log_x=True, log_y=True)
-        xml.dom.minidom.parseString(svg)
-        self.assertIn("T &lt; U", svg)
-        circles = re.findall(r'<circle cx="([\d.]+)" cy="([\d.]+)"', svg)
-        self.assertEqual(len(circles), 2)
-        for x, y in circles:
-            self.assertTrue(picture.LEFT <= float(x) <= picture.WIDTH - picture.RIGHT)
-            self.assertTrue(picture.TOP <= float(y) <= picture.HEIGHT - picture.BOTTOM)
-        # More is higher up and further to the right.
-        self.assertLess(float(circles[0][0]), float(circles[1][0]))
-        self.assertGreater(float(circles[0][1]), float(circles[1][1]))
-
-    def test_short_numbers(self):
-        self.assertEqual([picture.short(n) for n in (0.5, 20, 1500, 2e6)],
-                         ["0.5", "20", "1.5k", "2M"])
-
-    def test_rows_become_charts(self):
-        results = report.Results()
-        for row_id in ("quorate: strong PUT", "quorate: strong PUT, 8 connections",
-                       "quorate: strong PUT, 1 KiB", "quorate: strong PUT, 4000/s",
-                       "1,000 keys: strong PUT", "5 nodes: strong PUT"):
-            results.add(run_of(row_id, 1000, p90_us=700, max_us=9000))
-        drawn = {name: svg for name, _, svg in charts.charts(results, 100000)}
-        self.assertEqual(set(drawn), {"values.svg", "connections.svg", "keys.svg", "nodes.svg",
-                                      "rates-writes.svg", "latency.svg"})
-        for name, points in (("values.svg", 2), ("connections.svg", 1), ("keys.svg", 2),
-                             ("nodes.svg", 2), ("rates-writes.svg", 1), ("latency.svg", 5)):
-            self.assertEqual(drawn[name].count("<circle"), points, name)
-
-
-    def test_rates_end_where_they_are_not_kept_up_with(self):
-        results = report.Results()
-        for rate, done in ((16000, 9000), (1000, 1000), (8000, 7000), (2000, 1990)):
-            results.add(run_of(f"quorate: strong PUT, {rate}/s", done))
-        self.assertEqual([done for done, _ in charts.at_rates(results, charts.WRITE)
-                          ["quorate: strong PUT"]], [1000, 1990, 7000])
-
-
 class Faults(unittest.TestCase):
     """What ends a run with 1."""
 
-    def faults_of(self, expect=True, **result):
+    def faults_of(self, **result):
         def run(_):
             if result.get("fails"):
                 raise RuntimeError("it fails")
             return {"per_second": 1, "requests": 1, "refused": 0, "broken": 0, **result}
 
+        system = unittest.mock.Mock(pids=list)
         options = argparse.Namespace(seconds=1, rounds=1, keys=1)
         measured = COMMAND.Run(options, pathlib.Path("nowhere"))
-        with contextlib.redirect_stdout(io.StringIO()):
-            measured.measure_all({"counts": [Row("counts", "row", "levels", run, expect=expect)]})
+        with contextlib.redirect_stdout(io.StringIO()), \
+                unittest.mock.patch.dict(SYSTEMS, {"redis": lambda name: system}):
+            measured.measure_all({"redis": [Row("redis", "row", "pauses", run)]})
         return measured.faults
 
     def test_answers_that_must_not_be(self):
@@ -306,7 +191,7 @@ class Faults(unittest.TestCase):
     def test_a_level_is_held_to_its_own_promises(self):
         found = {"writes": {"p99_us": 1}, "failed": 0, "wrong": 1, "stale": 10, "lost": 100}
         self.assertEqual([ycsb_rows.judged(found, level)["refused"]
-                          for level in ("strong", "majority", "eventual")], [111, 101, 1])
+                          for level in ("strong", "eventual")], [111, 1])
 
     def test_what_the_hypervisor_disturbed_is_repeated_unless_it_was_wrong(self):
         def kept(*runs):
@@ -326,9 +211,6 @@ class Faults(unittest.TestCase):
                 unittest.mock.patch.dict("os.environ", PATH=""):
             self.assertEqual(COMMAND.installed({"quorate": 1, "mongodb": 2}), {"quorate": 1})
         self.assertEqual(said.getvalue(), "mongodb is left out: mongod is not on the PATH\n")
-
-    def test_overload_may_be_refused(self):
-        self.assertEqual(self.faults_of(refused=1, expect=False), [])
 
     def test_a_system_that_does_not_start_is_tried_once(self):
         options = argparse.Namespace(seconds=1, rounds=3, keys=1)
@@ -390,8 +272,7 @@ class CommandLine(unittest.TestCase):
                                   check=True).stdout.splitlines()
 
         self.assertEqual(listed("--only", "^quorate: strong GET$"),
-                         ["levels      goal  quorate: strong GET"])
-        self.assertGreater(len(listed("--goals")), 15)
+                         ["levels      quorate: strong GET"])
         self.assertFalse([line for line in listed("--peers", "redis") if "etcd" in line])
 
 

@@ -18,10 +18,9 @@ import unittest
 sys.dont_write_bytecode = True
 import distance  # noqa: E402
 import generators  # noqa: E402
-from peers import Etcd, Redis  # noqa: E402
+from peers import Etcd  # noqa: E402
 from places import read_etcd_balances  # noqa: E402
-from systems import (BIN, TAG, Quorate, http_request, path_of, quorate_cluster,  # noqa: E402
-                     write_requests)
+from systems import BIN, http_request, quorate_cluster, write_requests  # noqa: E402
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
@@ -63,11 +62,9 @@ class Load(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.folder = pathlib.Path(folder.name)
 
-    def load(self, answer, *options, requests=None, before=None):
+    def load(self, answer, *options, requests=None):
         requests = requests or [http_request("GET", f"/{i}") for i in range(8)]
         files = ["--requests", write_requests(self.folder / "requests", requests)]
-        if before:
-            files += ["--before", write_requests(self.folder / "before", before)]
         with Server(answer) as server:
             run = subprocess.run([str(word) for word in [
                 BIN / "quorate-bench-load", "--port", server.port, "--connections", 4, *files,
@@ -117,26 +114,6 @@ class Load(unittest.TestCase):
         result = self.load(lambda number, _: OK if number >= 9 else last)
         self.assertEqual((result["broken"], result["closed"]), (0, 9))
 
-    def test_tags_go_into_the_next_request_of_the_same_key(self):
-        tags, wrong = {}, []
-
-        def answer(number, request):
-            key = request.split()[1]
-            shown = re.search(rb"If-Match: (\S+) *\r\n", request)
-            if shown and shown[1] != tags[key] or not shown and key in tags:
-                wrong.append(request)
-            tags[key] = b'"%d"' % number
-            return b"HTTP/1.1 204 No Content\r\netag: %b\r\n\r\n" % tags[key]
-
-        result = self.load(
-            answer, "--tag-after", "etag: ",
-            requests=[http_request("PUT", f"/{i}", b"v", ["If-Match: " + TAG.decode()])
-                      for i in range(9)],
-            before=[http_request("PUT", f"/{i}", b"v") for i in range(9)])
-        self.assertEqual(wrong, [])
-        self.assertEqual(len(tags), 9)
-        self.assertGreater(result["requests"], 9)
-
     def test_in_order_each_is_sent_before_any_is_sent_again(self):
         quorate_cluster.wait_until(self.all_are_sent_in_order, 30, "a second in which all are sent")
 
@@ -154,38 +131,6 @@ class Load(unittest.TestCase):
             mine = [key for key in seen if key % 4 == first]
             self.assertEqual(mine, [(first + 4 * turn) % 40 for turn in range(len(mine))])
         return len(set(seen)) == 40
-
-    def test_resp_wants_as_many_replicas_as_it_is_told(self):
-        commands = [Redis.commands((b"SET", b"k", b"v"), (b"WAIT", b"1", b"9"))] * 4
-        for replicas, refused in ((1, False), (0, True)):
-            result = self.load(lambda number, _, n=replicas: b"+OK\r\n:%d\r\n" % n, "--resp", 2,
-                               "--least", 1, requests=commands)
-            self.assertGreater(result["requests"], 0)
-            self.assertEqual(result["refused"] > 0, refused)
-
-
-class Http2(unittest.TestCase):
-    def load(self, system, requests):
-        self.addCleanup(system.remove)
-        system.start()
-        return generators.http2(system.port, write_requests(system.folder / "requests", requests),
-                                seconds=1, connections=2, streams=3)
-
-    def test_every_request_is_sent_whole(self):
-        result = self.load(Quorate("quorate"), [http_request("PUT", path_of("a")),
-                                                http_request("PUT", path_of("b"), b"v" * 100000)])
-        self.assertGreater(result["requests"], 0)
-        self.assertEqual((result["refused"], result["broken"]), (0, 0))
-
-    @unittest.skipUnless(shutil.which("etcd"), "etcd is not installed (package etcd-server)")
-    def test_the_status_of_grpc_counts(self):
-        etcd = Etcd()
-        result = self.load(etcd, [Etcd.grpc_put(f"key-{i}") for i in range(9)])
-        self.assertGreater(result["requests"], 0)
-        self.assertEqual((result["refused"], result["broken"]), (0, 0))
-        etcd.check("key", 9, 100)
-        path = write_requests(etcd.folder / "unknown", [Etcd.call("Nothing", b"")])
-        self.assertGreater(generators.http2(etcd.port, path, 1, 1, 1)["refused"], 0)
 
 
 class Transfers(unittest.TestCase):
