@@ -1,4 +1,6 @@
 /* What may stand in the strings of a JSON text. */
+#include <stdio.h>
+
 #include "proxy/text/json/text.h"
 #include "proxy/text/utf8.h"
 #include "tests/support/test.h"
@@ -24,6 +26,25 @@ TEST(what_is_text_passes)
     for (size_t i = 0; i < QUO_COUNT(texts); i++) {
         if (!quo_json_check_strings(quo_slice_of(texts[i]), &fault))
             fail_msg("%s: %zu %s", texts[i], fault.at, fault.what);
+    }
+}
+
+/* Plain bytes are passed eight at a time. */
+TEST(a_fault_is_found_at_every_place_in_a_long_string)
+{
+    static const char *const faults[] = {"\xff", "\x80", "\\ud83d"};
+    static const char plain[] = "aaaaaaaaaaaaaaaaaaaaaaaa";
+    struct quo_json_fault fault;
+    char text[96];
+
+    for (int before = 0; before < 24; before++) {
+        for (size_t i = 0; i < QUO_COUNT(faults); i++) {
+            snprintf(text, sizeof text, "\"%.*s%s%s\"", before, plain, faults[i], plain);
+            assert_false(quo_json_check_strings(quo_slice_of(text), &fault));
+            assert_int_equal(fault.at, 1 + before);
+        }
+        snprintf(text, sizeof text, "\"%.*s\"%s", before, plain, plain);
+        assert_true(quo_json_check_strings(quo_slice_of(text), &fault));
     }
 }
 
