@@ -24,7 +24,6 @@ import layers
 import libraries
 import links
 import pages
-import plain
 import promises
 import python_style
 import reference
@@ -55,7 +54,6 @@ CHECKS = {
     "pages": pages.check,
     "promises": promises.check,
     "reference": reference.check,
-    "plain": plain.check,
     "python": python_style.check,
     "javascript": javascript_style.check,
     "harness": harness.check,

@@ -23,7 +23,6 @@ import libraries
 import links
 import new_files
 import pages
-import plain
 import promises
 import python_style
 import reference
@@ -558,9 +557,6 @@ class NewFilesTest(Planted):
         release = unittest.mock.patch.object(new_files, "FIRST_RELEASE", "HEAD")
         release.start()
         self.addCleanup(release.stop)
-        since = unittest.mock.patch.object(plain, "SINCE", "HEAD")
-        since.start()
-        self.addCleanup(since.stop)
 
     def git(self, *arguments):
         subprocess.run(["git", *arguments], cwd=self.root, check=True)
@@ -655,24 +651,6 @@ class NewFilesTest(Planted):
         findings = self.findings(tidy, self.root)
         self.assertTrue(any("new.c:4" in f for f in findings), findings)
         self.assertFalse(any("old.c" in f for f in findings), findings)
-
-    def test_plain(self):
-        moved = "/* Whoever asks. */\nstatic void take(int n)\n{\n}\n"
-        self.plant_new("api/old.c", moved + "/* It fills\n * the file. */\nint n;\n" * 9)
-        self.git("-c", "user.name=a", "-c", "user.email=a@example.org", "commit", "-q", "-m", "b")
-        self.git("mv", "api/old.c", "api/moved.c")
-        self.plant_new("api/part.c", moved)
-        self.plant_new("api/new.c", '/* Who asks it. */\nint quo_take_key(char *whoever);\n'
-                       'static void on_up(void)\n{\n    ask("likewise");\n}\n')
-        self.assert_clean(plain)
-        for content, part in (
-                ("/* Is\n * likewise. */\n", 'new.c:2: "likewise"'),
-                ("int n; // Whoever\n", '"Whoever"'),
-                ("static void ask(int n)\n{\n}\n", "new.c:1: ask()"),
-                ("void quo_ask(int n,\n             int m)\n{\n}\n", "ask()"),
-                ("static bool go_on(void)\n{\n}\n", "go_on()")):
-            with self.subTest(part):
-                self.assert_found(plain, "api/new.c", content, part)
 
     def test_without_history(self):
         new_files.FIRST_RELEASE = "0000000"
