@@ -108,5 +108,14 @@ class Described(ClusterTest):
                                "/problems/nothing", "/rels/nothing"])
 
 
+class GeneratedClients(unittest.TestCase):
+    def test_the_objects_of_a_batch_admit_members_that_are_not_listed(self):
+        """That is the default, but generated types forbid a line's `ttl` unless it is stated."""
+        schemas = CONTRACT.load()["components"]["schemas"]
+        answer = schemas["BatchAnswer"]
+        for schema in schemas["BatchLine"], answer, answer["properties"]["document"]:
+            self.assertIs(schema.get("additionalProperties"), True, schema["description"])
+
+
 if __name__ == "__main__":
     unittest.main()
