@@ -87,6 +87,8 @@ static int on_object_end(void *context)
 static bool split_array(struct splitter *s, struct quo_problem *problem)
 {
     const yajl_status status = yajl_parse(s->parser, s->array.data, s->array.len);
+    /* Completing the parse resets this count. */
+    const size_t consumed = yajl_get_bytes_consumed(s->parser);
 
     if (status == yajl_status_client_canceled)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
@@ -97,7 +99,7 @@ static bool split_array(struct splitter *s, struct quo_problem *problem)
         (s->depth == 0 && yajl_complete_parse(s->parser) != yajl_status_ok))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
                         "The body begins as an array, but is not valid JSON near byte %zu.",
-                        yajl_get_bytes_consumed(s->parser));
+                        consumed);
     if (s->depth > 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
                         "The array is cut off after %zu elements: send all of it.", s->count);

@@ -142,7 +142,7 @@ TEST(an_array_with_any_mistake_is_refused_whole)
         {"[{},{\"a\":}]", "not valid JSON"},
         {"[{}]\n{}", "not valid JSON"},
         {"[{}]\n\"", "does not end"},
-        {"[{}] tru", "not valid JSON"},
+        {"[{}] tru", "not valid JSON near byte 8"},
         {"[{},7]", "Element 2"},
         {"[[{}]]", "Element 1"},
         {"[{},{},null]", "Element 3"},
