@@ -436,8 +436,8 @@ cases:
     - {get: [bank, $k], level: r=4, raises: NotApplied, error: {slug: bad-consistency}}
     - {put: [bank, $k, x], level: "strong;else=eventual", raises: NotApplied, error: {slug: bad-consistency}}
     - {put: [cache, $k, x], idempotency_key: $k, raises: NotApplied, error: {slug: kind-mismatch}}
-    - {transfer: [!iterator [{op: add, ns: bank, key: $k, by: 1}]], raises: NotApplied, error: {slug: bad-body}}
-    - {transfer: [!each [40, {op: add, ns: bank, key: $k$i, by: 1}]], raises: NotApplied, error: {slug: bad-body}}
+    - {transfer: [!iterator [{op: add, ns: bank, key: $k, by: 1}, {op: add, ns: bank, key: $k, by: 2}]], raises: NotApplied, error: {slug: bad-body}}
+    - {transfer: [!each [101, {op: add, ns: bank, key: $k$i, by: 1}]], raises: NotApplied, error: {slug: bad-body}}
     - {batch: [[{op: put, ns: bank, key: $k, value: x, ttl: ~}, {op: put, ns: bank, key: $k, value: x, if-match: ""},
                 {op: put, ns: bank, key: $k, vaule: x}, {op: put, key: $k}]],
        gives: !each [4, {status: 400, outcome: not-applied}]}
