@@ -24,12 +24,12 @@ class Python(ClusterTest):
     def connect(self):
         return self.enterContext(quorate.Quorate(self.urls, timeout=1))
 
-    def read(self, names):
-        """Returns the sorted ids and texts of each timeline."""
-        found = {name: [] for name in names}
-        for name, entry in self.judge.merged_entries("social", names, level="all"):
+    def assert_all_have(self, posts):
+        found = {name: [] for name in (self.prefix, *self.followers)}
+        for name, entry in self.judge.merged_entries("social", list(found), level="all"):
             found[name].append((entry.id, entry.text))
-        return [sorted(entries) for entries in found.values()]
+        for name, entries in found.items():
+            self.assertCountEqual(entries, posts, name)
 
     def test_each_follower_has_each_post_once(self):
         def write(number):
@@ -44,6 +44,7 @@ class Python(ClusterTest):
                         break
                     except quorate.QuorateError as error:
                         errors.append(error)
+                        is_half_done[number] |= bool(error.entry_id and error.missing)
                         if number == 0:
                             followers = error.missing
                             known = {"idempotency_key": error.idempotency_key,
@@ -55,7 +56,7 @@ class Python(ClusterTest):
             count = len(events) + 2
             wait_until(lambda: len(events) >= count, 60, "the writers go on")
 
-        posts, errors = [], []
+        posts, errors, is_half_done = [], [], [False, False]
         writers = Threads(write, 2)
         with writers:
             for node in itertools.cycle(self.cluster.nodes):
@@ -68,16 +69,15 @@ class Python(ClusterTest):
                 for process in *self.cluster.proxies, node:
                     process.start()
                 self.cluster.wait_for_links()
-                if any(error.entry_id and error.missing for error in errors):
+                if all(is_half_done):
                     break
         self.assertEqual({type(error) for error in errors if error.entry_id},
                          {quorate.OutcomeUnknown})
-        names = [self.prefix, *self.followers]
-        self.assertEqual(self.read(names), len(names) * [sorted(posts)])
+        self.assert_all_have(posts)
 
         self.connect().delete_post("social", self.prefix, posts.pop()[0], self.followers,
                                    timeout=60)
-        self.assertEqual(self.read(names), len(names) * [sorted(posts)])
+        self.assert_all_have(posts)
 
 
 @unittest.skipUnless(javascript.NODE, "node is not installed (package nodejs)")
