@@ -263,6 +263,26 @@ class EveryTime(unittest.TestCase):
              if not one["name"].startswith("_cluster")},
             {"default": 600, "bank": 600, "orders": 900})
 
+    def test_a_reset_deletes_only_the_stores_of_its_own_nodes(self):
+        start = self.quickstart
+        data = start.folder / "build" / "quickstart"
+        self.assert_succeeds(start.begin("start", QUORATE_NODES="1", QUORATE_PROXIES="1"))
+        start.run("stop")
+        for name, text in (("node-2/IDENTITY", (data / "node-1/IDENTITY").read_text()),
+                           ("node-3/IDENTITY", "quorate-identity 1\ncluster 0123456789abcdef\n"),
+                           ("node-20/bin/node", ""), ("node-22", "")):
+            (data / name).parent.mkdir(parents=True, exist_ok=True)
+            (data / name).write_text(text)
+        (data / "node-1").rename(start.folder / "disk")
+        (data / "node-1").symlink_to(start.folder / "disk")
+        status, said = start.run("reset")
+        self.assertEqual((status, (data / "node-2").exists()), (1, True))
+        self.assertIn("remove the link first", said)
+        (data / "node-1").unlink()
+        self.assert_succeeds(start.run("reset"))
+        self.assertEqual({path.name for path in data.glob("node-*") if not path.suffix},
+                         {"node-1", "node-3", "node-20", "node-22"})
+
     def test_programs_that_start_slowly_are_waited_for(self):
         slow = self.quickstart.folder / "slow"
         slow.mkdir()
