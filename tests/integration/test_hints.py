@@ -88,6 +88,19 @@ class Hints(ClusterTest):
         self.kill(*replicas[:2])
         return key, replicas
 
+    def refuse_sloppy_write_in_session(self, key):
+        """While no replica is up, the refusal names the token, and its advice works."""
+        begun = self.cluster.proxies[0].get("/v1/sessions:begin")
+        headers = {"Session-Token": begun[1]["Session-Token"]}
+
+        def put():
+            return self.client.put(key, b"sloppy", "w=1&sloppy=1", headers=headers)
+
+        wait_until(lambda: put().status == 503, 10, "the write is refused")
+        self.assertIn(b"send it without Session-Token", put().body)
+        headers.clear()
+        self.assertEqual(put().status, 204)
+
     def test_a_sloppy_write_needs_no_second_replica(self):
         key, replicas = self.two_are_away()
         wait_until(lambda: self.client.put(key, b"refused", "w=2&dw=1").status == 503, 10,
@@ -107,6 +120,7 @@ class Hints(ClusterTest):
         keepers = [node for node in self.cluster.nodes if node not in replicas]
         self.assertGreater(sum(hints(node) for node in keepers), 0)
         self.kill(replicas[2])
+        self.refuse_sloppy_write_in_session(key)
         self.start(*replicas[:2])
         wait_until(lambda: self.client.get(key, "r=2").body == b"sloppy", 30,
                    "hints are delivered")
