@@ -114,7 +114,7 @@ static void parse_request(struct quo_slice bytes)
 
 static void parse_cursor(struct quo_slice bytes)
 {
-    const struct quo_list_scope scope = {the_map(), 1, quo_slice_of("a/b")};
+    const struct quo_list_scope scope = {the_map(), 1, quo_slice_of("a/b"), false};
     static struct quo_list_place place;
     char text[QUO_LIST_CURSOR_MAX];
 
