@@ -3,6 +3,7 @@
 """post() of both libraries gives each follower each post once, while proxies and a node die."""
 import asyncio
 import itertools
+import subprocess
 import unittest
 
 from clients import javascript
@@ -114,6 +115,40 @@ class Iterators(ClusterTest):
         self.assertIsNone(raised.exception.missing)
         self.assertEqual([entry.id for entry in self.q.entries("social", f"{self.prefix}/0")],
                          [raised.exception.entry_id])
+
+    def test_every_failure_of_the_names_says_how_to_go_on(self):
+        def failure_of(kind, names, **known):
+            with self.assertRaises(kind) as raised:
+                self.q.post("social", self.prefix, "hello", names, **known)
+            self.assertIsNone(raised.exception.missing)
+            return raised.exception.idempotency_key, raised.exception.entry_id
+
+        names = [f"{self.prefix}/grace"] * BATCH + [""]
+        key, post = failure_of(ValueError, iter(names))
+        self.assertEqual(self.q.append("social", self.prefix, "hello", idempotency_key=key), post)
+        self.assertEqual((key, post), failure_of(
+            quorate.OutcomeUnknown, self.q.elements("absent", "followers"), idempotency_key=key,
+            entry_id=post))
+        self.assertEqual((key, post), failure_of(quorate.OutcomeUnknown, iter(names),
+                                                 idempotency_key=key, entry_id=post, timeout=1e-9))
+
+    @unittest.skipUnless(javascript.NODE, "node is not installed (package nodejs)")
+    def test_so_it_does_in_javascript(self):
+        library = javascript.ROOT / "api/clients/javascript/quorate.js"
+        program = f"""
+            import {{ Quorate }} from '{library.as_uri()}';
+            const q = new Quorate('{self.url}', {{ timeout: 60000 }});
+            const fail = (names, known) => q.post('social', '{self.prefix}', 'hello', names, known)
+                .catch(({{ name, idempotencyKey, entryId, missing }}) => {{
+                    console.log(name, idempotencyKey, entryId, missing);
+                    return {{ idempotencyKey, entryId }};
+                }});
+            await fail(q.elements('absent', 'followers'),
+                await fail([...Array({BATCH}).fill('grace'), ''].values()));"""
+        key, post, *rest = subprocess.check_output(
+            [javascript.NODE, "--input-type=module", "-e", program], text=True).split()[1:]
+        self.assertEqual(self.q.append("social", self.prefix, "hello", idempotency_key=key), post)
+        self.assertEqual(rest, ["undefined", "OutcomeUnknown", key, post, "undefined"])
 
     def test_asyncio_posts_to_the_elements_of_a_set(self):
         async def post():

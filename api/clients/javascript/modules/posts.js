@@ -16,30 +16,35 @@ export function post(sender, namespace, name, value, followers, call) {
     // After a weak append, a repetition could get another id, and make each copy twice.
     const ask = { level: call.ask.level === 'all' ? 'all' : 'strong' };
     const request = { ...about('POST', 'timelines', namespace, name, ask), body, headers, query };
-    return fanOut(sender, line, followers, call, async () =>
-        id ?? jsonOf(await sender.write('append', request, call, name)).id);
+    return fanOut(sender, line, followers, call, id, async () =>
+        jsonOf(await sender.write('append', request, call, name)).id);
 }
 
 export async function deletePost(sender, namespace, name, id, followers, call) {
     const request = about('DELETE', 'timelines', namespace, name, call.ask,
         `/entries/${entryIdOf('id', id)}`);
-    await fanOut(sender, { op: 'delete-entry', ns: namespace }, followers, call,
+    await fanOut(sender, { op: 'delete-entry', ns: namespace }, followers, call, undefined,
         () => sender.write('delete-entry', request, call, name).then(() => id));
 }
 
-/* Writes the author's timeline, and then sends the line for each follower, with the id that this
- * gave. Only one batch is in memory at a time. */
-async function fanOut(sender, line, followers, call, writeOriginal) {
+/* Writes the author's timeline unless the id is known, and then sends the line for each follower,
+ * with that id. Only one batch is in memory at a time. */
+async function fanOut(sender, line, followers, call, id, writeOriginal) {
     const size = (line.value ?? line.base64 ?? '').length;
     const groups = groupsOfNames(followers,
         Math.max(1, Math.min(BATCH_LINES, Math.floor(BATCH_LENGTH / size))));
     const missing = [];
-    let unsent = (await groups.next()).value, failure, id, key;
+    let unsent, failure, key;
+    async function readNames() {
+        unsent = undefined; // It stays so if reading fails.
+        unsent = (await groups.next()).value ?? [];
+    }
     try {
-        id = await writeOriginal();
+        await readNames();
+        id ??= await writeOriginal();
         [key, call.key] = [call.key, undefined];
         const copy = { namespace: line.ns, ask: call.ask, isWrite: true };
-        for (; unsent; unsent = (await groups.next()).value) {
+        while (unsent.length > 0) {
             call.restart();
             // A session token for each copy would be costly, and few authors read their copies.
             await sender.namespace(line.ns, call);
@@ -47,7 +52,7 @@ async function fanOut(sender, line, followers, call, writeOriginal) {
             const answers = await sendBatch(sender,
                 unsent.map((one) => ({ ...line, ...call.ask, id, key: one })), call, true);
             missing.push(...unsent.filter((_, place) => answers[place].problem));
-            unsent = undefined;
+            unsent = [];
             const failed = answers.filter(({ problem }) => problem);
             // A refusal concerns one name, but an outage would hold up each further batch.
             const outage = failed.find(({ status, problem }) =>
@@ -57,20 +62,25 @@ async function fanOut(sender, line, followers, call, writeOriginal) {
                 failure = errorOf(reason.problem, reason.status, 'unknown');
             if (outage)
                 break;
+            await readNames();
         }
         if (failure)
             throw failure;
         return id;
     } catch (thrown) {
         const last = id && thrown === call.options.signal?.reason ? cancelled(thrown) : thrown;
-        if (!(last instanceof QuorateError))
-            throw thrown;
+        const known = { entryId: id, idempotencyKey: key ?? call.key };
+        if (!(last instanceof QuorateError)) {
+            // It keeps its class, but the caller has to be able to go on.
+            if (last instanceof Error && Object.isExtensible(last) &&
+                    last !== call.options.signal?.reason)
+                Object.assign(last, known);
+            throw last;
+        }
         const error = id ? recast(last, 'unknown',
             " The author's timeline is done, but not those of all followers.") : last;
-        // If reading the names has failed, nobody knows which ones are left.
-        const left = unsent || thrown === failure || !id ?
-            await allNames(groups, missing.concat(unsent ?? [])).catch(() => undefined) : undefined;
-        throw Object.assign(error, { entryId: id, idempotencyKey: key ?? call.key, missing: left });
+        const left = unsent && await allNames(groups, missing.concat(unsent)).catch(() => undefined);
+        throw Object.assign(error, known, { missing: left });
     }
 }
 

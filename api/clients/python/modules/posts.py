@@ -11,7 +11,7 @@ from typing import (Any, AsyncIterable, Callable, Collection, Dict, Iterable, It
 from .arguments import _bytes, _content, _entry_id, _several, _ttl
 from .batches import _batch
 from .call import _Call
-from .errors import QuorateError, _error, _is_passing, _note_if_cancelled, _recast, _slug
+from .errors import QuorateError, _error, _is_passing, _recast, _slug
 from .limits import BATCH_BYTES, BATCH_LINES, Key
 from .lines import _Line
 from .requests import _Request, _about
@@ -35,7 +35,7 @@ def _post(sender: _Sender, namespace: str, name: Key, value: Union[bytes, str],
     # After a weak append, a repetition could get another id, and make each copy twice.
     original = dataclasses.replace(
         request, ask={"level": "all" if request.ask.get("level") == "all" else "strong"})
-    return _fan_out(sender, request, line, followers, call, lambda: known_id or str(
+    return _fan_out(sender, request, line, followers, call, known_id, lambda: str(
         sender.write("append", original, call, name, is_exact=True).json()["id"]))
 
 
@@ -48,21 +48,22 @@ def _delete_post(sender: _Sender, namespace: str, name: Key, entry_id: str, foll
         sender.write("delete-entry", request, call, name)
         return entry_id
 
-    _fan_out(sender, request, {"op": "delete-entry"}, followers, call, delete_original)
+    _fan_out(sender, request, {"op": "delete-entry"}, followers, call, None, delete_original)
 
 
 def _fan_out(sender: _Sender, request: _Request, line: Dict[str, Any], followers: Followers,
-             call: _Call, write_original: Callable[[], str]) -> str:
-    """Writes the author's timeline, and then sends the line for each follower, with the id that
-    this gave. Only one batch is in memory at a time."""
+             call: _Call, entry_id: Optional[str], write_original: Callable[[], str]) -> str:
+    """Writes the author's timeline unless the id is known, and then sends the line for each
+    follower, with that id. Only one batch is in memory at a time."""
     names = _follower_names(followers)
     count = max(1, min(BATCH_LINES, BATCH_BYTES // max(1, len(request.body or b""))))
     line = {**line, **request.ask, "ns": request.namespace}
-    unsent = list(itertools.islice(names, count))
+    unsent: Optional[List[Key]] = None  # It stays None if reading the names fails.
     missing: List[Key] = []
-    failure = entry_id = key = None
+    failure = key = None
     try:
-        entry_id = line["id"] = write_original()
+        unsent = list(itertools.islice(names, count))
+        entry_id = line["id"] = entry_id or write_original()
         key, call.key = call.key, None
         while unsent:
             call.restart()
@@ -80,6 +81,7 @@ def _fan_out(sender: _Sender, request: _Request, line: Dict[str, Any], followers
                     failure = _error(answer["problem"], answer["status"], "unknown")
                 if is_outage:
                     raise failure
+            unsent = None
             unsent = list(itertools.islice(names, count))
         if failure:
             raise failure
@@ -88,13 +90,12 @@ def _fan_out(sender: _Sender, request: _Request, line: Dict[str, Any], followers
         error = last if entry_id is None else _recast(
             last, "unknown", " The author's timeline is done, but not those of all followers.")
         error.entry_id, error.idempotency_key = entry_id, key or call.key
-        with contextlib.suppress(QuorateError):  # The names may come from the same cluster.
-            # If reading the names has failed, nobody knows which ones are left.
-            if unsent or last is failure or not entry_id:
+        with contextlib.suppress(Exception):  # An iterator that fails now must not hide the error.
+            if unsent is not None:
                 error.missing = [*missing, *unsent, *names]
         raise error from None
-    except BaseException as other:
-        _note_if_cancelled(other, idempotency_key=key or call.key, entry_id=entry_id)
+    except BaseException as other:  # It keeps its class, but the caller has to be able to go on.
+        vars(other).update(idempotency_key=key or call.key, entry_id=entry_id, missing=None)
         raise
 
 
