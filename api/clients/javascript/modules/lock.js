@@ -111,6 +111,12 @@ export class Lease {
                 if (error.slug === 'idempotency-key-reused' && call.doubt &&
                     error.earlierOutcome !== 'not-applied')
                     throw recast(error, 'unknown');
+                if (error.earlierOutcome === 'not-applied' && error.failedLine === check) {
+                    error.earlierOutcome = 'unknown';
+                    error.remedy = 'Find out by reading its keys, before you use a new Idempotency-Key.';
+                    throw recast(error, error.outcome, ' But a later holder of the lock may have ' +
+                        'repeated the earlier one with success.');
+                }
                 if (!(error instanceof ConditionFailed && error.failedLine === check))
                     throw error;
                 if (!(ownKey && (error.isReplayed || error.etag === this.token)))
