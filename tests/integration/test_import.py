@@ -460,6 +460,19 @@ class Import(unittest.TestCase):
                 self.take(lines, "social")
                 self.assertEqual(len(self.client.request("GET", path).json["entries"]), 1)
 
+    def test_an_earlier_releases_import_of_entries_can_be_repeated(self):
+        """It appended them under new ids, with the exported ones as Idempotency-Keys."""
+        path, lines = "/v1/timelines/social/moved?level=quorum", []
+        for value in "ab":
+            name = self.client.request("POST", "/v1/timelines/social/source", b"").json["id"]
+            lines.append(line("append", "moved", value=value, **{"idempotency-key": name}))
+            self.client.request("POST", path, value.encode(), headers={
+                "Content-Type": "application/octet-stream", "Idempotency-Key": f'"{name}"'})
+        before = self.client.request("GET", path).json["entries"]
+        self.take(b"\n".join(lines), "social")
+        self.assertEqual((len(before), self.client.request("GET", path).json["entries"]),
+                         (2, before))
+
     def test_values_end_when_they_did_before(self):
         end = time.strftime("%Y-%m-%dT%H:%M:%S.123Z", time.gmtime(time.time() + 3600))
         self.take(line("put", "ends", value="x", expires=end))
