@@ -74,7 +74,7 @@ class Import(unittest.TestCase):
         said = run.stderr.decode()
         self.assertEqual(run.returncode, status, said)
         self.assertNotIn("internal error", said)
-        return said if status in (1, 2) else run.stdout.decode()
+        return (said if status else "") + ("" if status in (1, 2) else run.stdout.decode())
 
     def export(self, namespace):
         return run_command(self.cluster.proxies[0], "export", namespace, status=0,
@@ -187,9 +187,11 @@ class Import(unittest.TestCase):
         day = f"m1,marked-0,10\nm1,marked-1,-10\n{long}m3,marked-0,100\n"
         self.assertIn("markers exist: 1 booking.", book(day))
         self.assertIn("markers exist: 1 booking.", book("m1,marked-1,-10\nm1,marked-0,10\n"))
-        self.assertRegex(book(day + "m4,marked-0,1000\n", 3),
-                         "exist: 3 bookings.\n.*without markers has written them: 1 booking")
+        told = book(day + "m4,marked-0,1000\n", 3)
+        self.assertRegex(told, "exist: 3 bookings.\n.*without markers has written them: 1 booking")
+        self.assertIn("m4 was imported without a marker", told)
         for rows, said in (("m1,marked-0,11\n", "line 2: m1 was written before, with other rows"),
+                           ("m4,marked-0,7\n", "line 2: m4 was written before, with other rows"),
                            (long + "m2,x,1\n", "more than 99 keys"),
                            ("m5,paid/x,1\n", "could be taken for a marker"),
                            (4092 * "m" + ",x,1\n", "marker would be longer")):

@@ -16,6 +16,7 @@ from copies.backup.batches import NDJSON, take_answer
 from copies.restore.parcels import Parcel, short_hash
 from tables.lines import Item, key_of
 from tables.rules import KEY_MAX
+from terminal.progress import warn
 
 NO_ETAG = f'"{1:016x}{1:016x}"'  # This ETag is from 1970, so it never matches.
 NDJSON_LINES = 16  # A longer transaction has to be a JSON array.
@@ -107,6 +108,9 @@ class Bookings:
             return "" if parcel.is_in_doubt else MARKED
         if self._was_single_write(client, name, lines) or \
                 self._was_transaction(client, name, [marker, *lines]):
+            # This is refused if the rows have changed, and otherwise replayed.
+            self._send_named(client, parcel, name, lines)
+            warn(f"{printable(parcel.group)} was imported without a marker")
             return UNMARKED
         with until_refused("precondition-failed"):
             return self._write(client, parcel, short_hash(self._run, name), [marker, *lines])
