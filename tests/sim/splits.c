@@ -105,7 +105,7 @@ static void list_key(struct splits *s)
     QUO_REQUIRE(status == QUO_OK);
     quo_token_add(&token, quo_token_key(list.ns->id, list.prefix), s->put->acked.version, false, 0);
     quo_session_apply_to_job(&token, list.ns, &list.consistency);
-    s->sim->limit[0][KEY] = QUO_MAX(s->sim->limit[0][KEY], s->sim->now + 2 * TIMEOUT_MS * SIM_MS);
+    sim_listing_allow_reads(proxy, &list);
     s->is_listed = false;
     status = (sim_chance(&s->rng, 500) ? quo_service_list_sorted : quo_service_list)(
         proxy->service, &list, 0, judge_listing, s, &job);
