@@ -212,7 +212,7 @@ static bool is_overtaken_write_adopted(int above)
     struct quo_msg_prep prep;
 
     put.consistency.w = 2;
-    f.first = f.count = 0;
+    f.first = f.count;
     fake_submit(&f, &put, &a);
     for (int i = 0; i < 3; i++) {
         const struct fake_frame store = fake_next(&f, QUO_MESSAGE_STORE);
