@@ -174,9 +174,10 @@ class WhatConsensusRefuses(BadRequests):
         for query in ("level=eventual", "w=1", "w=2&dw=1"):
             for answer in (self.client.put(self.prefix, b"after", query),
                            self.client.delete(self.prefix, query),
-                           self.client.patch(self.prefix, {}, query),
-                           self.client.add(self.prefix, 1, query)):
+                           self.client.patch(self.prefix, {}, query)):
                 self.assert_refused(answer, "kind-mismatch", 409, "kind cas", "strong or all")
+            self.assert_refused(self.client.add(self.prefix, 1, query), "kind-mismatch", 409,
+                                "kind cas", "needs a quorum", "kind crdt")
 
     def test_mixed_does_not_weaken_what_only_consensus_decides(self):
         self.client.put(self.prefix, b"before", namespace="default")
@@ -185,10 +186,11 @@ class WhatConsensusRefuses(BadRequests):
                                            headers={"If-Match": "*"}),
                            self.client.delete(self.prefix, query, "default",
                                               headers={"Idempotency-Key": "x"}),
-                           self.client.patch(self.prefix, {}, query, "default"),
-                           self.client.add(self.prefix, 1, query, "default")):
+                           self.client.patch(self.prefix, {}, query, "default")):
                 self.assert_refused(answer, "kind-mismatch", 409,
                                     "needs consensus", "strong or all")
+            self.assert_refused(self.client.add(self.prefix, 1, query, "default"), "kind-mismatch",
+                                409, "kind mixed", "needs a quorum", "kind crdt")
         self.assertEqual(self.client.get(self.prefix, namespace="default").body, b"before")
 
     def test_operations_of_blind_writes(self):
