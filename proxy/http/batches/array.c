@@ -78,7 +78,7 @@ static int on_object_end(void *context)
     if (--s->depth > 1)
         return true;
     for (size_t at = s->begin; at < end; at++)
-        s->lines[at] = s->array.data[at] == '\n' ? ' ' : (char)s->array.data[at];
+        s->lines[at] = (char)(s->array.data[at] == '\n' ? ' ' : s->array.data[at]);
     s->count++;
     return true;
 }
