@@ -37,10 +37,10 @@ void quo_behind_on_replica_down(struct quo_server *server, uint64_t replica)
     }
 }
 
-/* Only comparisons that began after `since_us` count, because they cover all that was missed. */
-static bool has_partition_caught_up(const struct quo_server *server, uint32_t partition,
-                                    uint64_t since_us)
+bool quo_behind_has_caught_up(const struct quo_server *server, uint32_t partition, uint64_t from_us)
 {
+    /* Only comparisons that began after it fell behind cover all that was missed. */
+    const uint64_t since_us = QUO_MAX(from_us, server->background->exchanges->behind_us[partition]);
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t up_us;
     for (uint8_t i = 0; i < entry->n; i++) {
@@ -60,7 +60,7 @@ uint32_t quo_server_count_partitions_behind(const struct quo_server *server)
     for (uint32_t i = 0; x != NULL && i < server->partition_count; i++) {
         if (x->behind_us[i] != 0 &&
             (!quo_entry_has_replica(&server->partitions[i].entry, server->replica) ||
-             has_partition_caught_up(server, i, x->behind_us[i])))
+             quo_behind_has_caught_up(server, i, 0)))
             x->behind_us[i] = 0;
         count += x->behind_us[i] != 0;
     }

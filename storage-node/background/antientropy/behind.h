@@ -14,5 +14,9 @@ uint64_t *quo_behind_alloc_since_times(const struct quo_server *server);
 
 /* Must be called after a replica has been marked as down. */
 void quo_behind_on_replica_down(struct quo_server *server, uint64_t replica);
+/* Returns whether the partition has been found equal with all replicas that can be reached, and
+ * with this one they are at least half. Comparisons that began before `from_us` do not count. */
+bool quo_behind_has_caught_up(const struct quo_server *server, uint32_t partition,
+                              uint64_t from_us);
 
 #endif

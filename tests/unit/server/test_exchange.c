@@ -1,5 +1,6 @@
 /* Servers that hold different things become equal by comparisons alone, as they must if no pages
  * are sent. test_missed.c has the quicker way. */
+#include "storage-node/background/catch_up/missed.h"
 #include "tests/support/seeds.h"
 #include "tests/unit/server/cluster.h"
 
@@ -66,17 +67,18 @@ TEST(test_equal_servers_say_so_and_no_more)
     cluster_run(&c, SECOND_US);
     links_set(&c, true);
     cluster_run(&c, SECOND_US);
-    /* Three pairs of nodes, of which both have just started and ask. */
-    assert_int_equal(SUM(&c, exchanges_equal), 6 * PARTITIONS);
-    /* Question, answer and what came of it: for each partition, and for all at once. */
-    assert_in_range(c.frames, 3 * (6 * PARTITIONS + 3), 3 * (6 * PARTITIONS + 3) + 4 * PARTITIONS);
+    /* In each of three pairs, both nodes compare the partitions that they began before the sums. */
+    const uint32_t compared = 6 * QUO_MISSED_LANES;
+    assert_int_equal(SUM(&c, exchanges_equal), compared);
+    /* Question, answer and what came of it: for each of those, and for all at once. */
+    assert_in_range(c.frames, 3 * (compared + 3), 3 * (compared + 3) + 4 * PARTITIONS);
     assert_int_equal(SUM(&c, differences), 0);
     assert_true(quo_server_unequal_us(c.nodes[0].server) <= SECOND_US);
     assert_int_equal(quo_server_unequal_us(c.nodes[2].server), 0); /* it is the one who is asked */
     /* From then on for all at once, as long as nothing changes. */
     c.frames = 0;
     cluster_run(&c, 10 * MINUTE_US);
-    assert_int_equal(SUM(&c, exchanges_equal), 6 * PARTITIONS);
+    assert_int_equal(SUM(&c, exchanges_equal), compared);
     assert_in_range(c.frames, 3 * 3 * 30, 3 * 3 * 41);
     assert_true(quo_server_unequal_us(c.nodes[0].server) <= MINUTE_US);
     client_put(&c, 1, 3, NS_LWW, name_of(key, 1), 1000, quo_slice_of("late"));
@@ -238,9 +240,8 @@ TEST(test_one_key_of_many_costs_little)
     cluster_run(&c, 10 * SECOND_US);
     assert_int_equal(NODE_STAT(&c, 0, mends_pulled), 1);
     assert_int_equal(NODE_STAT(&c, 0, differences), 1);
-    assert_int_equal(NODE_STAT(&c, 0, exchanges_equal), PARTITIONS);
-    /* 8 looks at trees of which 7 found them equal; for the one key: 6 looks and its leaf's keys.
-     */
+    assert_int_equal(NODE_STAT(&c, 0, exchanges_equal), QUO_MISSED_LANES);
+    /* The sums spare the other partitions. The one key takes 6 looks and its leaf's keys. */
     print_message("1 of %u keys: %u frames, %u bytes\n", (unsigned)keys, c.frames,
                   (unsigned)c.bytes);
     assert_true(c.frames < 100);

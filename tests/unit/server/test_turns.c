@@ -1,4 +1,5 @@
-/* Every partition gets its turn, even if more pairs differ than can be compared at once. */
+/* Every partition gets its turn, even if more pairs differ than can be compared at once. Those that
+ * are known to be equal need none. */
 #define PARTITIONS 64u
 
 #include "tests/unit/server/cluster.h"
@@ -39,4 +40,26 @@ TEST(partitions_that_always_differ_leave_the_others_their_turn)
 TEST(fetching_in_vain_only_delays_their_turns)
 {
     expect_all_mended_within(3 * 12000, true);
+}
+
+TEST(a_node_that_has_missed_nothing_goes_through_only_a_few_partitions)
+{
+    static struct cluster c;
+    cluster_prepare(&c, 1);
+    cluster_open(&c);
+    links_set(&c, true);
+    for (uint32_t node = 0; node < NODES; node++) {
+        cluster_run(&c, 1000000);
+        node_close(&c.nodes[node]);
+        node_open(&c.nodes[node]);
+        cluster_run(&c, 10000);
+        c.frames = 0;
+        links_set(&c, true);
+        cluster_run(&c, 1000000);
+        assert_in_range(c.frames, 1, 4 * PARTITIONS);
+        for (uint32_t other = 0; other < NODES; other++)
+            assert_int_equal(quo_server_differing(c.nodes[other].server), 0);
+        assert_int_equal(quo_server_count_partitions_behind(c.nodes[node].server), 0);
+    }
+    cluster_stop(&c);
 }
