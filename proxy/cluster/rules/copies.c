@@ -29,6 +29,13 @@ static bool should_grow(const struct quo_namespace *ns, uint32_t nodes)
            ns->ws == majority;
 }
 
+/* A plan that grows a namespace goes on to grow the cluster's own state. */
+static bool should_state_grow(const struct quo_map *map, const struct quo_namespace *state,
+                              uint32_t nodes)
+{
+    return state != NULL && QUO_MAX(state->n, map->plan.n) < QUO_MIN(nodes, COPIES);
+}
+
 static void append_commands(const struct quo_map *map, uint32_t nodes, char *text)
 {
     uint32_t count = 0;
@@ -39,6 +46,11 @@ static void append_commands(const struct quo_map *map, uint32_t nodes, char *tex
             APPEND(text, "%squorate namespace set %s --n 3", count > 1 ? " && " : "",
                    map->namespaces[i].name);
     }
+    /* The state grows only along with a namespace. A user's own namespace of this name would have
+     * more replicas, so the first command would fail, and nothing would be removed. */
+    if (count == 0)
+        APPEND(text, "quorate namespace add grow-state --kind cas --n 1 && quorate namespace set "
+                     "grow-state --n 3 && quorate namespace remove grow-state");
     if (count > COMMANDS_SHOWN_MAX)
         APPEND(text, " (then ask again: %u more will be left)",
                (unsigned)(count - COMMANDS_SHOWN_MAX));
@@ -47,7 +59,7 @@ static void append_commands(const struct quo_map *map, uint32_t nodes, char *tex
 void quo_advise_on_copies(const struct quo_map *map, char ret[QUO_COPIES_ADVICE_MAX])
 {
     const uint32_t nodes = count_staying_nodes(map);
-    const struct quo_namespace *worst = NULL;
+    const struct quo_namespace *state = quo_map_cluster_namespace(map), *worst = NULL;
 
     ret[0] = '\0';
     for (uint32_t i = 0; i < map->namespace_count; i++) {
@@ -55,12 +67,17 @@ void quo_advise_on_copies(const struct quo_map *map, char ret[QUO_COPIES_ADVICE_
         if (should_grow(ns, nodes) && (worst == NULL || ns->n < worst->n))
             worst = ns;
     }
-    if (worst == NULL)
+    if (worst != NULL)
+        APPEND(ret, "Namespace %s has %s.", worst->name,
+               worst->n == 1
+                   ? "one copy of each key, so a lost disk loses keys"
+                   : "two copies of each key, so its strong requests fail when one node does");
+    else if (should_state_grow(map, state, nodes))
+        APPEND(ret, "The cluster's own state has %s, so one failed node can block changes to it.",
+               state->n == 1 ? "one copy" : "two copies");
+    else
         return;
-    APPEND(ret, "Namespace %s has %s. For three copies, ", worst->name,
-           worst->n == 1
-               ? "one copy of each key, so a lost disk loses keys"
-               : "two copies of each key, so its strong requests fail when one node does");
+    APPEND(ret, " For three copies, ");
     if (nodes < COPIES)
         APPEND(ret, "add a third node, and ask again.");
     else

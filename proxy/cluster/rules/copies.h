@@ -1,5 +1,5 @@
-/* What to do about namespaces that have fewer copies than their cluster could keep, as they do
- * after it has grown from one or two nodes. Pure. */
+/* Tells the operator what to do if a namespace, or the cluster's own state, has fewer copies than
+ * the cluster could keep. That happens after it has grown from one or two nodes. Pure. */
 #ifndef QUORATE_PROXY_CLUSTER_RULES_COPIES_H
 #define QUORATE_PROXY_CLUSTER_RULES_COPIES_H
 
