@@ -283,6 +283,22 @@ class EveryTime(unittest.TestCase):
         self.assertEqual({path.name for path in data.glob("node-*") if not path.suffix},
                          {"node-1", "node-3", "node-20", "node-22"})
 
+    def test_a_start_after_an_interrupted_reset_advises_another_reset(self):
+        start = self.quickstart
+        self.assert_succeeds(start.begin("start", QUORATE_NODES="1", QUORATE_PROXIES="1"))
+        fatal = start.folder / "fatal"
+        fatal.mkdir()
+        for name in ("quorate-node", "quorate-proxy"):  # The reset dies as it makes a new store.
+            (fatal / name).write_text("#!/bin/sh\nkill -9 $PPID\n")
+            (fatal / name).chmod(0o755)
+        self.assertEqual(start.run("reset", QUORATE_BIN=str(fatal))[0], -signal.SIGKILL)
+        status, said = start.run("start")
+        self.assertEqual(status, 1, said)
+        self.assertIn("did not finish", said)
+        self.assertEqual(self.shell([said.partition("What to do: ")[2].strip() + " --yes"]),
+                         ["the cluster is empty and ready\n\n"])
+        self.assert_succeeds(start.run("start"))
+
     def test_programs_that_start_slowly_are_waited_for(self):
         slow = self.quickstart.folder / "slow"
         slow.mkdir()
