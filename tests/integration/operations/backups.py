@@ -27,7 +27,7 @@ NAMESPACES = [
     {"id": 2, "name": "bank", "kind": "cas", "require_idempotency_key": True},
     {"id": 3, "name": "social", "kind": "crdt"},
     {"id": 4, "name": "cache", "kind": "lww", "value_max": 4 << 20}]
-READ = re.compile(rb'.*"op":"(counter|entries|elements)"')
+READ = re.compile(rb'.*"op":"(get|counter|entries|elements)"')
 LONG = b"\x01" * 600000  # too long for a page, and sent without a batch
 ODD = ["..", "a/b c%+", "ü\n"]
 
