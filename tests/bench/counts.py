@@ -243,6 +243,8 @@ class BenchCluster:
 
     def __enter__(self):
         self.cluster.__enter__()
+        # The repair of a replica that was late would be charged to whatever is counted then.
+        self.cluster.stutter.stop()
         self.settle()
         self.load = Load(self.cluster, self.accepted)
         return self
