@@ -9,6 +9,7 @@ import time
 import unittest
 
 import beat
+import stutter
 from client import ROOT
 from cluster import ClusterTest, Threads, wait_until
 
@@ -64,6 +65,7 @@ class Overview(ClusterTest):
         node.start()
         wait_until(lambda: self.look()["well"], 60, "all is well again")
 
+    @stutter.exempt("a paused node is rightly blamed")
     def test_a_slow_proxy_blames_no_node(self):
         """The proxy stands still while all nodes answer its request."""
         proxy = self.cluster.proxies[0]
