@@ -292,6 +292,10 @@ class EveryTime(unittest.TestCase):
             (fatal / name).write_text("#!/bin/sh\nkill -9 $PPID\n")
             (fatal / name).chmod(0o755)
         self.assertEqual(start.run("reset", QUORATE_BIN=str(fatal))[0], -signal.SIGKILL)
+        data, moved = start.folder / "build" / "quickstart", start.folder / "moved"
+        data.rename(moved)
+        self.assertIn("What to do: move it back", start.run("reset", QUORATE_DATA=str(moved))[1])
+        moved.rename(data)
         status, said = start.run("start")
         self.assertEqual(status, 1, said)
         self.assertIn("did not finish", said)
