@@ -12,11 +12,12 @@ import unittest
 from cluster import PATIENCE, Cluster, wait_until
 from security.linked import NAMESPACES, SeatedCluster
 
-# A record remembers its last 128 writes; the outcome of one that more have overtaken is unknown.
-# The machine may keep one proxy waiting for that long. So each thread waits for all others when it
-# has written every key this many times: as many as keeps the 8 threads of the other proxy below 128
-# in two rounds, since a write may start with a promise from the round before.
-WRITES_AHEAD = 7
+# A record remembers its last 32 writes, or 128 while it has some of two proxies. The outcome of a
+# write that more have overtaken is unknown, and the machine may keep a proxy waiting for that long.
+# So each thread waits for all others when it has written every key this many times. Two such rounds
+# must stay below the limit, since a write may start with a promise from the round before.
+WRITES_AHEAD = 2  # One proxy may carry out the writes of all 7 other threads.
+WRITES_AHEAD_OF_STRANGERS = 7  # The other proxy has 8 threads, and both proxies keep writing.
 
 
 def metric(proxy, name):
@@ -30,8 +31,8 @@ class Load:
     `may_be_unknown`: a proxy is going to stop, and what was handed to it may be lost.
     """
 
-    def __init__(self, cluster, proxies, threads, keys, may_be_unknown=False):
-        self.cluster, self.keys = cluster, keys
+    def __init__(self, cluster, proxies, threads, keys, may_be_unknown=False, ahead=WRITES_AHEAD):
+        self.cluster, self.keys, self.ahead = cluster, keys, ahead
         self.may_be_unknown = may_be_unknown
         self.stopping = threading.Event()
         self.written, self.wrong = 0, []
@@ -51,7 +52,7 @@ class Load:
                 elif not (self.may_be_unknown and answer.status == 504 and
                           answer.problem["outcome"] == "unknown"):
                     self.wrong.append(answer)
-                if not self.may_be_unknown and turn % (WRITES_AHEAD * len(self.keys)) == 0:
+                if not self.may_be_unknown and turn % (self.ahead * len(self.keys)) == 0:
                     self.all_threads.wait()
         except (OSError, http.client.HTTPException, threading.BrokenBarrierError):
             self.all_threads.abort()  # its proxy has stopped, or the load has
@@ -108,7 +109,11 @@ class Strangers(unittest.TestCase):
     def test_writes_of_busy_keys_have_a_known_outcome(self):
         """Proxies that are in no map preempt each other for as long as both write."""
         with Cluster(namespaces=NAMESPACES, proxies=2) as cluster:
-            with Load(cluster, [0, 1], 8, ["hot", "hotter"]) as load:
+            keys = ["hot", "hotter"]
+            for key in keys:  # The longer memory must apply from the first round on.
+                for proxy in (0, 1):
+                    self.assertEqual(cluster.client(proxy).put(key, b"first").status, 204)
+            with Load(cluster, [0, 1], 8, keys, ahead=WRITES_AHEAD_OF_STRANGERS) as load:
                 wait_until(lambda: load.written > 3000, 60, "3000 writes")
                 wait_until(lambda: metric(cluster.proxies[0], "preemptions"), 60, "a preemption")
             self.assertEqual(load.wrong, [])
