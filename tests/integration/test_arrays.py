@@ -6,7 +6,6 @@ import subprocess
 import sys
 import unittest
 
-import releases
 from client import new_key
 from clients import javascript
 from cluster import ROOT, in_threads, wait_until
@@ -97,6 +96,7 @@ class Arrays(AtomicTest):
         for size in 0, 101:
             answer = self.transact([add(f"{self.prefix}{i}", 1) for i in range(size)])
             self.assertIn(f"1 to 100 elements; this one has {size}.", answer.problem["detail"])
+        # Libraries up to 0.8.0 send only 17 lines of a longer transaction, and rely on this.
         answer = self.refused(400, "bad-body", *(add(f"{self.prefix}{i}", 1) for i in range(17)))
         self.assertIn("As a JSON array", answer.problem["detail"])
         self.assertEqual(self.client.get(self.prefix + "0").status, 404)
@@ -121,17 +121,15 @@ class Arrays(AtomicTest):
         said = subprocess.check_output([*command, url, prefix, str(size)], text=True)
         return said.strip(), self.balances(f"{prefix}{i}" for i in range(size))
 
-    def test_libraries_of_this_release_and_the_last_send_all_lines_or_none(self):
-        old, new = releases.copy_libraries("0.8.0", self.cluster.folder), ROOT / "api/clients"
-        python = [sys.executable, "-B", "-c", PYTHON]
-        commands = [([*python, old], 16), ([*python, new / "python"], 100)]
+    def test_the_libraries_send_all_lines_or_none(self):
+        clients = ROOT / "api/clients"
+        commands = [[sys.executable, "-B", "-c", PYTHON, clients / "python"]]
         if javascript.NODE:
-            node = [javascript.NODE, "--input-type=module", "-e", JAVASCRIPT]
-            commands += [([*node, old / "q.mjs"], 16),
-                         ([*node, new / "javascript/quorate.js"], 100)]
-        for command, limit in commands:
-            self.assertEqual(self.pay_with(command, limit), ("", {"1"}))
-            self.assertEqual(self.pay_with(command, limit + 24), ("refused", {None}))
+            commands.append([javascript.NODE, "--input-type=module", "-e", JAVASCRIPT,
+                             clients / "javascript/quorate.js"])
+        for command in commands:
+            self.assertEqual(self.pay_with(command, 100), ("", {"1"}))
+            self.assertEqual(self.pay_with(command, 124), ("refused", {None}))
 
 
 if __name__ == "__main__":

@@ -6,7 +6,6 @@ import subprocess
 import sys
 import unittest
 
-import releases
 from client import ROOT
 from operations.backups import NAMESPACES, ChainTest, url_of
 from operations.copies import write_manifest
@@ -66,14 +65,6 @@ class Chains(ChainTest):
             self.assertEqual([(key, value.text) for key, value in self.copy.items("bank")],
                              [("back", "newer"), ("changed", "new")])
             self.assertEqual(self.copy.get("default", "back").text, "again")
-
-        if not releases.why_impossible("0.1.0-3"):
-            with self.subTest("an older release takes the full backup, and no increment"):
-                self.unpack_release("0.1.0-3")
-                for name, status in ("tuesday", 1), ("monday", 0):
-                    old = self.begin(other, "deploy/quorate", "restore", "--merge", f"moved/{name}")
-                    self.assertEqual("quorate-increment-1" in old.communicate()[1], bool(status))
-                    self.assertEqual(old.returncode, status)
 
     def test_the_chain_of_chaos_runs_works_without_faults(self) -> None:
         """It calls the command's own modules, and otherwise runs only at night."""

@@ -31,7 +31,7 @@ class Python(Suite, ClusterTest):
     """And what only Python has."""
 
     def test_calls_of_earlier_releases_still_fit(self):
-        for release in releases.since("0.1.0-3"):
+        for release in releases.since(releases.OLDEST_PEER):
             with self.subTest(release):
                 self.assert_calls_fit(releases.COMMITS[release])
 

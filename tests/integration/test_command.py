@@ -173,29 +173,22 @@ class Command(unittest.TestCase):
     def test_a_plan_is_awaited_at_another_proxy_when_one_is_gone(self):
         plan = {"id": 7, "partitions": 8, "replicas": 3, "fewest_replicas": 3, "moving": 0,
                 "nodes": [TAKER]}
-        answers = [{**plan, "id": "x", "state": "proposed"}, {"nodes": []},
-                   {**plan, "state": "running"}, None, {**plan, "state": "ended"}]
+        answers = [{**plan, "id": "x", "state": "proposed"}, {**plan, "state": "running"}, None,
+                   {**plan, "state": "ended"}]
         self.server.answers = [answer and (200, "application/json", json.dumps(answer).encode())
                                for answer in answers]
         run = self.run_it("remove", "node-1", "--yes", "--url", self.url, "--url",
                           self.url + "/other")
         self.assertEqual(run.returncode, 0, run.stderr)
-        self.assertEqual([path for path, _ in self.server.seen[3:]],
+        self.assertEqual([path for path, _ in self.server.seen[2:]],
                          ["/v1/cluster/plans/7", "/other/v1/cluster/plans/7"])
 
-    def propose(self, silent=()):
+    def propose(self):
         """The answers to whoever wants to know what a plan would do."""
         plan = {"id": "x", "state": "proposed", "partitions": 8, "replicas": 3,
                 "fewest_replicas": 3, "moving": 0, "nodes": [
                     {"name": "node-1", "gets": 0, "gives": 8, "leaves": True}, TAKER]}
-        nodes = [{"name": name, "state": "silent", "silent_seconds": 300} for name in silent]
-        return [(200, "application/json", json.dumps(answer).encode())
-                for answer in (plan, {"nodes": nodes})]
-
-    def test_a_preview_names_silent_nodes_although_an_older_proxy_does_not(self):
-        self.server.answers = self.propose(silent=["node-1", "node-2"])
-        run = self.run_it("remove", "node-1", stdin=subprocess.DEVNULL)
-        self.assertIn("may wait for a node.\n  What to do: Start node-2, or", run.stdout)
+        return [(200, "application/json", json.dumps(plan).encode())]
 
     def test_previews_and_progress_say_what_really_happens(self):
         self.server.answers = [(200, "application/json", b'{"replicas": 2}'), *self.propose(), *(
@@ -211,12 +204,6 @@ class Command(unittest.TestCase):
         run = self.run_it("namespace", "set", "orders", "--ttl", "6M")
         self.assertEqual(run.returncode, 2)
         self.assertIn("minutes or months", run.stderr)
-
-    def test_an_older_proxy_allows_a_stop_only_if_all_is_well(self):
-        for well in (False, True):
-            answer = json.dumps({"well": well, "summary": "So it is."}).encode()
-            self.server.answers = [(200, "application/json", answer)]
-            self.assertEqual(self.run_it("status", "--may-stop").returncode, 0 if well else 1)
 
     def test_a_slow_node_may_be_stopped_or_accepted(self):
         nodes = [{"name": name, "takes_writes": name != "c" or None} for name in "abc"]

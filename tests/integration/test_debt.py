@@ -2,12 +2,11 @@
 # labels: integration
 """What is known of replicas that lag: the debt page, reads with a bound, and the comparison of all
 bytes."""
-import subprocess
 import time
 import unittest
 
-from client import ROOT
 from cluster import ClusterTest, wait_until
+from operations.command import run_unattended
 
 KEYS = 60
 
@@ -71,10 +70,7 @@ class Equality(DebtTest):
         return answer.json
 
     def compare(self, *partitions):
-        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
-        run = subprocess.run([ROOT / "deploy" / "compare-replicas", url, *map(str, partitions)],
-                             capture_output=True, text=True)
-        return run.returncode, run.stdout + run.stderr
+        return run_unattended(self.cluster.proxies[0], "compare", *map(str, partitions))
 
     def test_a_node_that_missed_writes_is_seen_to_differ_until_it_has_them(self):
         node = self.cluster.nodes[1]

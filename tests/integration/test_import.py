@@ -240,8 +240,7 @@ class Import(unittest.TestCase):
             self.assertEqual(export(), before)
 
     def test_a_booking_with_other_rows_counts_once(self):
-        """With more keys or fewer, and also if an earlier release has imported it: that sent the
-        rows and nothing else."""
+        """This holds with more keys or fewer."""
         options = ["--key-column", "account", "--add", "amount", "--together", "booking"]
 
         def book(name, accounts, status=0):
@@ -249,26 +248,16 @@ class Import(unittest.TestCase):
             return self.take(f"booking,account,amount\n{rows}".encode(), "bank", status,
                              options=options)
 
-        def book_as_before(name, accounts):
-            key = hashlib.sha256(f'["together","{name}"]'.encode()).hexdigest()[:32]
-            once = {"idempotency-key": key}
-            rows = [line("add", f"{name}-{account}", ns="bank", by=5,
-                         **(once if len(accounts) == 1 else {})) for account in accounts]
-            query, headers = ("", {}) if len(accounts) == 1 else ("?atomic=1", once)
-            self.client.request("POST", f"/v1/batch{query}", body=b"\n".join(rows),
-                                headers={"Content-Type": "application/x-ndjson", **headers})
-
-        cases = [(first, *pair) for first in (book, book_as_before)
-                 for pair in (("a", "ab"), ("ab", "a"), ("ab", "b"), ("ab", "abc"))]
-        for number, (first, before, after) in enumerate(cases):
-            with self.subTest(first=first.__name__, before=before, after=after):
-                first(f"x{number}", before)
+        cases = ("a", "ab"), ("ab", "a"), ("ab", "b"), ("ab", "abc")
+        for number, (before, after) in enumerate(cases):
+            with self.subTest(before=before, after=after):
+                book(f"x{number}", before)
                 self.assertIn("was written before", book(f"x{number}", after, status=1))
                 listed = self.client.request("GET", f"/v1/kv/bank?values=1&prefix=x{number}-").json
                 self.assertEqual({item["key"][-1]: item["value"] for item in listed["keys"]},
                                  dict.fromkeys(before, 5))
         for accounts in "a", "ab":
-            book_as_before(f"same-{accounts}", accounts)
+            book(f"same-{accounts}", accounts)
             self.assertIn("again: 1 booking ", book(f"same-{accounts}", accounts))
             self.assertEqual(self.client.get(f"same-{accounts}-a", namespace="bank").body, b"5")
         # Only an atomic batch is remembered for a day, so a booking of one key has to be one.
@@ -281,14 +270,6 @@ class Import(unittest.TestCase):
             "POST", "/v1/batch?atomic=1", b"\n".join(rows),
             {"Content-Type": "application/x-ndjson", "Idempotency-Key": key}).body)
         self.assertNotIn(b"%00", self.client.request("GET", f"{changes}{position}").body)
-        # Release 0.8.0 gave such a booking a second key.
-        rows = [line("add", "old-a", ns="bank", by=5),
-                line("check", "old-a\0", ns="bank", **{"if-none-match": "*"})]
-        self.client.request("POST", "/v1/batch?atomic=1", b"\n".join(rows), {
-            "Content-Type": "application/x-ndjson",
-            "Idempotency-Key": hashlib.sha256(b'["together","old"]').hexdigest()[:32]})
-        self.assertIn("again: 1 booking ", book("old", "a"))
-        self.assertEqual(self.client.get("old-a", namespace="bank").body, b"5")
 
     def test_the_check_and_the_cluster_agree(self):
         """On each member with many values, right and wrong, in each operation and kind."""

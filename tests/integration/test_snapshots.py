@@ -199,8 +199,7 @@ class Copies(SnapshotTest):
                 return is_read
 
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Changing))
-        vars(server).update(is_old=False, lock=threading.Lock(),
-                            proxy_port=self.cluster.proxies[0].http_port)
+        vars(server).update(lock=threading.Lock(), proxy_port=self.cluster.proxies[0].http_port)
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         self.addCleanup(server.shutdown)
         return server.server_port
@@ -226,12 +225,6 @@ class Copies(SnapshotTest):
         said = self.command("export", "bank", port=self.relay(lose))
         self.assertIn("the export is incomplete", said)
         self.assertIn('{"op":"export-failed"}\n', said)
-
-    def test_an_earlier_release_has_none(self):
-        said, is_one_moment = self.back_up(lambda target: target.replace("snapshots", "nothing"))
-        self.assertFalse(is_one_moment)
-        self.assertIn("the proxy of an earlier release cannot take a snapshot", said)
-        self.assertIn("It is not a point-in-time copy", said)
 
 
 class Halfway(SnapshotTest):

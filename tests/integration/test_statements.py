@@ -1,14 +1,11 @@
 #!/usr/bin/env python3
 # labels: integration sanitized
 """Strong and descending listings, with which an account's last payments are one request."""
-import json
 import unittest
 import urllib.parse
 
-import releases
 from chance import drawn
-from client import new_key
-from cluster import BIN, Cluster, Threads, wait_until
+from cluster import Threads, wait_until
 from traffic.batches import AtomicTest, BatchTest, add
 
 CHANCE = drawn("statements")
@@ -160,26 +157,6 @@ class Statements(AtomicTest):
         self.cluster.nodes[1].kill()
         self.addCleanup(self.cluster.nodes[1].start)
         self.assertIn(read_page(self.client, **query).status, (503, 504))
-
-
-class BesideOlderNodes(unittest.TestCase):
-    def test_both_wait_for_the_last_node(self):
-        with Cluster(programs=releases.build("0.8.0")) as cluster:
-            client = cluster.client(contract=None)
-            lines = "\n".join(json.dumps(add(key, 1)) for key in "ab")
-            self.assertEqual(client.request("POST", "/v1/batch?atomic=1", lines, new_key()).status,
-                             200)
-            for process in cluster.proxies + cluster.nodes:
-                self.assertEqual(process.terminate(), 0)
-                process.programs = BIN
-                process.start()
-                cluster.wait_for_links()
-                client = cluster.client()
-                self.assertEqual(read_all(client, order="key"), [b"a", b"b"])
-                pages = read_page(client, order="key-desc"), read_page(client, level="strong")
-                if process is not cluster.nodes[-1]:
-                    self.assertEqual([page.slug for page in pages], ["release-too-old"] * 2)
-            self.assertEqual(list(map(keys_of, pages)), [[b"b", b"a"], [b"a", b"b"]])
 
 
 if __name__ == "__main__":

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration
 """What each release has stored opens whole: the data of three of its nodes, one of them killed, and
-what its proxy answered from them, are in tests/golden, as data-VERSION.tar.xz. The night also
-upgrades a cluster that is too old for a live upgrade.
+what its proxy answered from them, are in tests/golden, as data-VERSION.tar.xz.
 
 To make such a file, with the programs of that release (releases.py has the commits), whose
 clocks begin in 2024 so that no clock of today is behind them:
@@ -20,15 +19,13 @@ import tarfile
 import tempfile
 import unittest
 
-from cluster import BIN, IS_NIGHT, Cluster, wait_until
-from operations.troubles import await_trouble, look
-from releases import LAST, OLDEST_PEER, VERSIONS, build, load_for_versions, since
+from cluster import BIN, Cluster, wait_until
+from releases import LAST, VERSIONS, load_for_versions, since
 from security.access import TOKENS, bearer, identity
 from security.guarded import ADMIN, ADMIN_IDENTITY
 from stores.hidden_writes import KEY, VALUE, hide_a_write
-from stores.power_cuts import AFTER_A_POWER_CUT, LATER
 from stores.stored_data import (Basics, Deletions, Growth, cluster_in_the_past, find_archive, holds,
-                                pack, read, succeeds, write)
+                                pack, read, succeeds)
 
 AS_ADMIN = "-H", f"Authorization: Bearer {ADMIN}"
 
@@ -118,59 +115,6 @@ class Backup(unittest.TestCase):
                                 f"{found[path]}, not {body}")
 
 
-class FullStop(unittest.TestCase):
-    """This release is too old to run beside today's programs."""
-
-    version = VERSIONS[VERSIONS.index(OLDEST_PEER) - 1]
-
-    def start_old_cluster(self, **options):
-        self.cluster = self.enterContext(Cluster(programs=build(self.version), **options))
-        client = self.cluster.client(contract=None)
-        write(client)
-        self.answers = read(client)
-
-    def restart(self, processes, programs=BIN):
-        for process in processes:
-            self.assertEqual(process.terminate(), 0)
-        for process in processes:
-            process.programs = programs
-            process.start(wait=False)
-        wait_until(lambda: all(process.get("/readyz")[0] for process in processes), 30, "they run")
-
-    def assert_whole(self):
-        self.cluster.wait_for_links()
-        wait_until(lambda: look(self.cluster)["well"], 60, "all is well")
-        for path, found in read(self.cluster.client()).items():
-            self.assertTrue(holds(found, self.answers[path]), f"{path}: {found}")
-
-    def test_all_stop_and_the_new_programs_start(self):
-        self.start_old_cluster()
-        self.restart(self.cluster.processes())
-        self.assert_whole()
-
-    def test_old_processes_are_refused_until_the_advice_is_followed(self):
-        self.start_old_cluster(proxies=2)
-        nodes, proxies = self.cluster.nodes, self.cluster.proxies
-        advice = f"elease {self.version} is too old: upgrade its processes to 0.5.0 first, or stop"
-        self.restart([proxies[0], nodes[0]])
-        await_trouble(self.cluster, f"node-3 is refused. R{advice}", serves=False)
-        await_trouble(self.cluster, f"node-1 refuses a proxy.*{advice}", serves=False)
-        wait_until(lambda: all(advice in process.last_log() for process in (nodes[0], *proxies)),
-                   30, "both sides log the reason")
-        self.restart([proxies[1], *nodes[1:]], build("0.5.0"))
-        self.assert_whole()
-
-    def test_its_deletes_are_collected_although_it_kept_no_index_of_them(self):
-        self.start_old_cluster(nodes=1)
-        for process in self.cluster.processes():
-            process.environment.update(LATER)
-        self.restart(self.cluster.processes())
-        self.cluster.wait_for_links()
-        node = self.cluster.nodes[0]
-        wait_until(lambda: node.metric("quorate_node_collected_total") == 4, 60,
-                   "three deleted keys and a removed element are dropped")
-
-
 def choose_recipe(version):
     """Returns the class that makes and checks all that this release can store."""
     if version in since("0.3.0"):
@@ -182,8 +126,6 @@ def load_tests(loader, *_):
     cases = {State: since("0.5.0"), Backup: since("0.2.0"), BackupOfTokens: since("0.6.0")}
     for version in VERSIONS:
         cases.setdefault(choose_recipe(version), []).append(version)
-    if IS_NIGHT:
-        cases = dict.fromkeys((FullStop, *AFTER_A_POWER_CUT), [FullStop.version])
     return load_for_versions(loader, cases)
 
 

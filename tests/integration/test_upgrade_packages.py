@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration night
-"""Three machines are set up with the packages of an earlier release, and upgraded to these as
+"""Three machines are set up with the packages of the last release, and upgraded to these as
 deploy/docs/by-hand.md says, while a client on each of them writes."""
 import itertools
 import pathlib
@@ -13,8 +13,7 @@ from hosts.sites import PAGE, Site
 from manual.pages import commands_of
 from releases import LAST, call
 
-TOO_OLD = "0.1.0-3"
-NO_HISTORY = releases.why_impossible(TOO_OLD)
+NO_HISTORY = releases.why_impossible(LAST)
 URL = "http://127.0.0.1:8080/v1/kv/default"
 # A line for each write: its key, and the status; 000 if no proxy answered.
 WRITER = f"""systemd-run --unit writer sh -c 'n=0; while n=$$((n + 1)); do
@@ -26,10 +25,8 @@ done >/root/written'"""
 
 @unittest.skipIf(NO_HISTORY, NO_HISTORY)
 class Upgrade(Site):
-    former = LAST
-
     def make_releases(self, release: pathlib.Path) -> None:
-        old = releases.build(self.former)
+        old = releases.build(LAST)
         make_packages(old / "sources", old, self.first_release)
         make_packages(ROOT, BIN, self.next_release)
 
@@ -76,25 +73,6 @@ class Upgrade(Site):
         found = self.type(0, f"curl -w '\\n' '{URL}/{{{','.join(keys)}}}?level=all'")
         self.assertEqual(found.split(), keys)
         print(f"node-{number + 1}: {len(keys)} of {len(written)} writes succeeded")
-
-
-class FullStop(Upgrade):
-    """These packages are too old for a live upgrade, and use the system's libraries."""
-
-    former = TOO_OLD
-
-    def test_every_command(self):
-        install = self.install_former_release().splitlines()[0]
-        stop = "systemctl stop quorate-proxy 'quorate-node*'"
-        self.type(0, f"curl -f -X PUT -d before {URL}/kept")
-        self.assertIn(stop, self.type(0, install, fails=True))
-        self.assertIn(self.former[:5], self.type(0, "quorate-node --version"))
-        for command in stop, install, "systemctl start quorate-node quorate-proxy":
-            self.machines.at_once([0, 1, 2], lambda number: self.type(number, command))
-        wait_until(lambda: self.type(0, f"curl -s {URL}/kept?level=all || true") == "before", 60,
-                   "all nodes serve")
-        self.assertEqual(self.type(0, "quorate-node --version"),
-                         call(BIN / "quorate-node", "--version"))
 
 
 if __name__ == "__main__":

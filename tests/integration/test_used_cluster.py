@@ -275,7 +275,7 @@ class Commands(UsedTest):
         self.assertIn("are valid", self.check(node))
         node.start()
         self.await_health()
-        self.assertIn("16 equal", self.call(ROOT / "deploy" / "compare-replicas", self.url).stdout)
+        self.assertIn("16 equal", self.cluster.quorate("compare"))
 
         other = self.cluster.nodes[1]
         run = self.run_program("quorate-node", "--config", other.config, "--accept-loss")

@@ -41,19 +41,17 @@ def deliver(port, request):
 
 
 class Relay(http.server.BaseHTTPRequestHandler):
-    """Passes requests on to a proxy. The server's `is_old`: as an earlier release, which lists no
-    partitions; `batches`: how many it takes before it refuses all. It counts `lines` that write.
-    Its `rewrite` may change each path, and `rewrite_body` each body. Its `hold` gets each request,
-    and returns True if that is to get no answer. deliver() passes it on later. Its `date`
-    replaces the proxy's."""
+    """Passes requests on to a proxy. The server's `batches` says how many it takes before it
+    refuses all. It counts `lines` that write. Its `rewrite` may change each path, and
+    `rewrite_body` each body. Its `hold` gets each request, and returns True if that is to get no
+    answer. deliver() passes it on later. Its `date` replaces the proxy's."""
 
     protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
 
     def do_GET(self):
         server = self.server
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        path = self.path.replace("partitions=", "unknown=") if server.is_old else self.path
-        path = getattr(server, "rewrite", str)(path)
+        path = getattr(server, "rewrite", str)(self.path)
         request = (self.command, path, getattr(server, "rewrite_body", bytes)(body) or None,
                    {name: text for name, text in self.headers.items() if name != "Content-Length"})
         if getattr(server, "hold", lambda _: False)(request):
@@ -67,8 +65,6 @@ class Relay(http.server.BaseHTTPRequestHandler):
                 else:
                     server.lines += sum(not READ.match(line) for line in body.splitlines())
         answer, body = deliver(server.proxy_port, (self.command, path, *request[2:]))
-        if server.is_old and path == "/v1/namespaces":
-            body = re.sub(rb',"partitions":[0-9]+', b"", body)
         self.send_response_only(answer.status)
         for name, value in answer.getheaders():
             if name.lower() not in ("content-length", "transfer-encoding"):
@@ -116,10 +112,10 @@ class BackupTest(unittest.TestCase):
         self.assertNotIn("internal error", errors)
         return errors if status else output
 
-    def relay(self, cluster, is_old=False, batches=1 << 30):
+    def relay(self, cluster, batches=1 << 30):
         """The server; its `option` sends the command there."""
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay)
-        vars(server).update(is_old=is_old, batches=batches, lines=0, lock=threading.Lock(),
+        vars(server).update(batches=batches, lines=0, lock=threading.Lock(),
                             proxy_port=cluster.proxies[0].http_port,
                             option=f"--url=http://127.0.0.1:{server.server_port}",
                             handle_error=lambda *_: None)  # a killed command takes no answer
