@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <yajl/yajl_gen.h>
-#include <yajl/yajl_tree.h>
 
 #include "proxy/text/base64.h"
+#include "proxy/text/json/tree.h"
 
 /* Requests */
 
@@ -131,7 +131,7 @@ static bool parse_range_response(yajl_val range, struct quo_etcd_value *ret)
 
 static yajl_val parse_json_object(const char *text)
 {
-    yajl_val document = yajl_tree_parse(text, NULL, 0);
+    yajl_val document = quo_json_parse_tree(text, NULL, 0);
 
     if (document != NULL && YAJL_IS_OBJECT(document))
         return document;
