@@ -13,10 +13,11 @@ import time
 import unittest
 from unittest import mock
 
-from cluster import ROOT, wait_until
+from cluster import FAKETIME, ROOT, wait_until
 from hosts.foreground import InForeground
-from manual.pages import under
 from own_network import in_own_network
+
+TWO_DAYS_AGO = {**FAKETIME, "FAKETIME": "-2d"}
 
 
 @in_own_network()
@@ -201,21 +202,21 @@ class Foreground(InForeground):
             self.await_words(number, ": joined")
         self.assertEqual(self.quorate("get --level all default/colour"), "blue")
 
-    def test_the_advice_leads_from_one_machine_to_three_copies(self) -> None:
+    def test_the_third_machine_brings_three_copies(self) -> None:
         self.quorate("new a.secret 127.0.0.1")
         machines = {}
-        for number, advice in (1, ": joined"), (2, "add a third node"), (3, "quorate replicas 3"):
+        for number, words in (1, ": joined"), (2, "add a third node"), (3, "cannot be undone"):
             machines[number] = self.start_machine(number)
-            self.await_words(number, ": joined")
-            self.await_words(number, advice)
+            self.await_words(number, words)
             self.quorate(f"put default/key-{number} value")
-        summary = self.quorate("status --wait 100").splitlines()[0]
-        self.assertIn("a lost disk loses keys", summary)
-        commands = re.findall(r"quorate ([^&]*[^& ])", summary)
-        self.assertEqual(commands, re.findall("quorate (.*) --yes", under("Grow from one machine")))
-        for command in commands:
-            self.assertIn(command, self.quorate("status --wait 100"))
-            self.quorate(f"{command} --yes")
+            if number < 3:
+                self.await_words(number, ": joined")
+        # A restart goes on with the work.
+        machines[3].terminate()
+        machines[3].wait()
+        machines[3] = self.start_machine(3)
+        self.await_words(3, "Done: namespace default has three copies", 120)
+        self.await_words(3, ": joined")
         self.assertNotIn("copies", self.quorate("status --wait 100"))
         machines[1].terminate()
         machines[1].wait()
@@ -223,6 +224,27 @@ class Foreground(InForeground):
             self.assertEqual(self.quorate(f"get default/key-{number}", number=2), "value")
         # The cluster's own state has grown too.
         self.quorate("namespace add more --kind cas", number=2)
+
+    def test_a_machine_can_decline_three_copies(self) -> None:
+        self.quorate("new a.secret 127.0.0.1 127.0.0.2")
+        for number in 1, 2:
+            self.start_machine(number)
+        for number in 1, 2:
+            self.await_words(number, ": joined")
+        self.start_machine(3, "--keep-copies")
+        self.await_words(3, ": joined")
+        self.assertRegex(self.quorate("status --wait 100"), "two copies .* That was chosen")
+
+    def test_a_file_that_is_over_a_day_old_founds_a_cluster_only_on_request(self) -> None:
+        subprocess.run(["env", *(f"{name}={value}" for name, value in TWO_DAYS_AGO.items()),
+                        *self.command(1, "new a.secret 127.0.0.1")], check=True)
+        self.assert_refused("run a.secret", "no new, empty cluster is founded")
+        for options in "--found", "":
+            machine = self.start_machine(1, options)
+            self.await_words(1, ": joined")
+            self.stop(machine)
+        shutil.rmtree(self.folder / "1")
+        self.assert_refused("run a.secret", "no new, empty cluster is founded")
 
     def listed_proxies(self, number: int) -> list[str]:
         cluster = json.loads((self.folder / f"{number}/map.json").read_text())

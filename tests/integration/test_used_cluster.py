@@ -341,6 +341,8 @@ class Commands(UsedTest):
         self.quorate("weights", "--yes", "node-4=50", says="Done")
         self.quorate("replicas", "--yes", "4", says="up to 4 replicas")
         self.quorate("replicas", "--yes", "3", says="Done")
+        self.quorate("copies", "grow", says="Nothing is left to grow")
+        self.quorate("copies", "keep", says="remembers that")
         self.quorate("replace", "--yes", "node-1", self.new_node(), says="Done")
         self.switch_off(self.cluster.nodes[0])
         self.quorate("backup", self.cluster.folder / "between", "--since",

@@ -111,6 +111,10 @@ def _add_machine_options(parser: argparse.ArgumentParser) -> None:
     role = parser.add_mutually_exclusive_group()
     role.add_argument("--replace", metavar="NODE", help="take the place of this node")
     role.add_argument("--proxy-only", action="store_true", help="run no storage node here")
+    parser.add_argument("--keep-copies", action="store_true",
+                        help="decline the three copies that a cluster gets with its third node")
+    parser.add_argument("--found", action="store_true",
+                        help="begin a new, empty cluster although the file is over a day old")
     parser.add_argument("--zone", type=_zone, help="this machine's zone")
     parser.add_argument("--address", type=_host, metavar="HOST",
                         help="where the others reach this machine, if it cannot tell")

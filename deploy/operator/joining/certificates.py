@@ -2,6 +2,7 @@
 import ipaddress
 import pathlib
 import secrets
+import ssl
 import subprocess
 import tempfile
 import time
@@ -77,6 +78,12 @@ def make_authority(purpose: str) -> Authority:
     return Authority(_sign(
         Authority("", key), key, f"/CN=Quorate {purpose} {secrets.token_hex(4)}", AUTHORITY_DAYS,
         ["basicConstraints = critical, CA:true", "keyUsage = critical, keyCertSign"]), key)
+
+
+def age_seconds(authority: Authority) -> float:
+    """Returns how long ago make_authority made it."""
+    start = _openssl("x509", "-noout", "-startdate", key=authority.certificate)
+    return time.time() - EARLY_SECONDS - ssl.cert_time_to_seconds(start.partition("=")[2].strip())
 
 
 def is_ip_address(host: str) -> bool:

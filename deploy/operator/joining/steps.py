@@ -9,6 +9,7 @@ from http.client import HTTPException
 from typing import Any, Callable, Dict, List
 
 from cluster.client import Failure, Refused, until_refused
+from cluster.growing import COPIES, decline, grow_unless_declined
 from cluster.plans import PLANS, advice_on_copies, begin_plan, follow_plan
 from cluster.stopping import may_stop
 from joining import backups, peers
@@ -18,7 +19,6 @@ from joining.machine import new_id, variable_of
 from joining.runners import Runner
 from local.processes import wait_until
 
-REPLICAS = 3
 POLL_SECONDS = 1
 QUIET_SECONDS = 5  # Shorter waits are normal, and are not mentioned.
 CONNECT_SECONDS = 30
@@ -44,7 +44,7 @@ def first_map(founders: List[peers.Peer]) -> peers.Map:
         nodes.append({"name": _unique(one.name, one.replica, nodes), "replica": one.replica,
                       "host": one.host, "port": peers.NODE_PORT,
                       **({"zone": one.zone} if one.zone else {})})
-    return {"cluster": new_id(), "epoch": 1, "replicas": min(REPLICAS, len(nodes)), "nodes": nodes,
+    return {"cluster": new_id(), "epoch": 1, "replicas": min(COPIES, len(nodes)), "nodes": nodes,
             "proxies": [{"name": node["name"], "host": node["host"], "port": peers.PROXY_PORT}
                         for node in nodes[:PROXIES_MAX]],
             "namespaces": [{"id": 1, "name": "default", "kind": "mixed"}]}
@@ -141,6 +141,7 @@ class Joining:
         if notes.retired:
             self._insist(self._revoke_retired_tokens)
         backups.set_up(self._runner, self._file, is_new)
+        self._settle_copies()
         if is_new or is_unlisted:
             # The next command may go to another machine, which needs a moment to connect.
             wait_until(self._is_well, CONNECT_SECONDS)
@@ -158,7 +159,7 @@ class Joining:
         stopped = [role for role in variables if not runner.is_running(role)]
         if notes.started != digest:
             runner.enable()
-            if not stopped and notes.member == self._replica and cluster["replicas"] >= REPLICAS:
+            if not stopped and notes.member == self._replica and cluster["replicas"] >= COPIES:
                 self._await(lambda: self._why_not_stop(cluster))
         for role in variables:
             if role in stopped or notes.started != digest or \
@@ -209,8 +210,32 @@ class Joining:
         if all(node["replica"] != self._replica for node in cluster["nodes"]):
             raise Failure("the plan was cancelled before this machine's node got any data")
         self._machine.save_map(cluster)
+        # The map lists nodes in the order in which they came.
+        place = [node["replica"] for node in cluster["nodes"]].index(self._replica) + 1
+        notes.brings_copies = place == COPIES and not notes.replace
         notes.member, notes.replace, notes.replaced_host = self._replica, "", ""
         self._machine.save_notes()
+
+    def _settle_copies(self) -> None:
+        notes = self._notes
+        if not (notes.declines_copies or notes.brings_copies):
+            return
+        try:
+            if notes.declines_copies:
+                self._insist(lambda: decline(self._client))
+            else:
+                grow_unless_declined(self._client, self._plan_options())
+        except Failure as failure:
+            if not self._runner.outlasts_refusals:
+                raise
+            # If the run of a container ended here, its node and proxy would stop too.
+            self.say(f"the cluster has not got three copies: {failure}")
+            return
+        notes.declines_copies = notes.brings_copies = False
+        self._machine.save_notes()
+
+    def _plan_options(self) -> argparse.Namespace:
+        return argparse.Namespace(yes=True, no_wait=False, plan_file=None, url=[self._client.url])
 
     def _revoke_retired_tokens(self) -> None:
         """A machine's token that was copied into the cluster's list would outlast a rotation."""
@@ -223,7 +248,9 @@ class Joining:
     def _is_well(self) -> bool:
         time.sleep(POLL_SECONDS)
         with contextlib.suppress(Failure):
-            return self._client.get("/v1/cluster")["well"]
+            status = self._client.get("/v1/cluster")
+            # Waiting brings no copies.
+            return status["well"] or status["troubles"] == [status.get("too_few_copies")]
         return False
 
     def _insist(self, change: Callable[[], None]) -> None:
@@ -261,10 +288,9 @@ class Joining:
         others = [host for host in self._machine.hosts_to_ask(self._file)
                   if host not in (notes.address, notes.replaced_host)]
         peers.check_reached(self._file, others, notes.trusted, name, change)
-        options = argparse.Namespace(yes=True, no_wait=False, plan_file=None,
-                                     url=[self._client.url])
-        follow_plan(self._client, options, plan, f"{name} takes the place of {notes.replace}"
-                    if notes.replace else f"{name} added")
+        follow_plan(self._client, self._plan_options(), plan,
+                    f"{name} takes the place of {notes.replace}" if notes.replace
+                    else f"{name} added")
 
     def _list_proxy(self) -> None:
         """Status and token revoke notice that a proxy is cut off only if the map lists it."""

@@ -5,11 +5,54 @@
 
 #include "quorate/own_namespace.h"
 
-#define COPIES 3u /* Fewer cannot serve strong requests without one of them. */
-#define COMMANDS_SHOWN_MAX 3u
-
 #define APPEND(text, ...)                                                                          \
     snprintf((text) + strlen(text), QUO_COPIES_ADVICE_MAX - strlen(text), __VA_ARGS__)
+
+/* The choice */
+
+static bool is_given(const struct quo_copies_choice *choice, uint32_t id)
+{
+    for (uint32_t i = 0; i < choice->count; i++) {
+        if (choice->given[i] == id)
+            return true;
+    }
+    return false;
+}
+
+void quo_copies_note_given(struct quo_copies_choice *choice, const struct quo_map *map, uint32_t id)
+{
+    if (is_given(choice, id))
+        return;
+    if (choice->count == QUO_NAMESPACES_MAX) {
+        choice->count = 0;
+        for (uint32_t i = 0; i < QUO_NAMESPACES_MAX; i++) {
+            if (quo_map_namespace_by_id(map, choice->given[i]) != NULL)
+                choice->given[choice->count++] = choice->given[i];
+        }
+    }
+    if (choice->count < QUO_NAMESPACES_MAX)
+        choice->given[choice->count++] = id;
+}
+
+struct quo_slice quo_copies_encode_choice(const struct quo_copies_choice *choice,
+                                          uint8_t out[QUO_COPIES_CHOICE_SIZE_MAX])
+{
+    out[0] = choice->is_declined;
+    for (size_t i = 0; i < choice->count; i++)
+        quo_put_u32(out + 1 + 4 * i, choice->given[i]);
+    return quo_slice(out, 1 + 4 * (size_t)choice->count);
+}
+
+struct quo_copies_choice quo_copies_decode_choice(struct quo_slice bytes)
+{
+    struct quo_copies_choice choice = {.is_declined = bytes.len > 0 && bytes.data[0] == 1};
+
+    for (size_t at = 1; at + 4 <= QUO_MIN(bytes.len, QUO_COPIES_CHOICE_SIZE_MAX); at += 4)
+        choice.given[choice.count++] = quo_get_u32(bytes.data + at);
+    return choice;
+}
+
+/* What should grow */
 
 static uint32_t count_staying_nodes(const struct quo_map *map)
 {
@@ -20,43 +63,39 @@ static uint32_t count_staying_nodes(const struct quo_map *map)
     return count;
 }
 
-/* Only a namespace whose quorums are majorities can get more replicas. */
-static bool should_grow(const struct quo_namespace *ns, uint32_t nodes)
+/* The cluster's own namespace gets the replicas of the first map. Only a growth changes that, and
+ * it leaves a mark in every entry. */
+static bool began_with_three_copies(const struct quo_map *map)
+{
+    const struct quo_namespace *own = quo_map_cluster_namespace(map);
+    const struct quo_growth *last = &map->entries[0].growth;
+
+    return (own != NULL ? own->n : map->replicas) >= QUO_COPIES && last->ns == 0 &&
+           last->needs_map == 0;
+}
+
+/* Only a namespace whose quorums are majorities can get more replicas. In a cluster that began with
+ * three copies, a smaller n was given, if only in a map file. */
+static bool lacks_copies(const struct quo_map *map, const struct quo_copies_choice *choice,
+                         const struct quo_namespace *ns, uint32_t nodes)
 {
     const unsigned majority = ns->n / 2u + 1;
 
-    return !quo_namespace_is_hidden(ns) && ns->n < QUO_MIN(nodes, COPIES) && ns->rs == majority &&
-           ns->ws == majority;
+    return ns->n < QUO_MIN(nodes, QUO_COPIES) && ns->rs == majority && ns->ws == majority &&
+           !quo_namespace_is_removed(ns) && !is_given(choice, ns->id) &&
+           !began_with_three_copies(map);
 }
 
-/* A plan that grows a namespace goes on to grow the cluster's own state. */
-static bool should_state_grow(const struct quo_map *map, const struct quo_namespace *state,
-                              uint32_t nodes)
+bool quo_copies_should_grow(const struct quo_map *map, const struct quo_copies_choice *choice,
+                            const struct quo_namespace *ns)
 {
-    return state != NULL && QUO_MAX(state->n, map->plan.n) < QUO_MIN(nodes, COPIES);
+    const uint32_t nodes = count_staying_nodes(map);
+
+    return nodes >= QUO_COPIES && lacks_copies(map, choice, ns, nodes);
 }
 
-static void append_commands(const struct quo_map *map, uint32_t nodes, char *text)
-{
-    uint32_t count = 0;
-
-    APPEND(text, "run: %s", map->replicas < COPIES ? "quorate replicas 3 && " : "");
-    for (uint32_t i = 0; i < map->namespace_count; i++) {
-        if (should_grow(&map->namespaces[i], nodes) && ++count <= COMMANDS_SHOWN_MAX)
-            APPEND(text, "%squorate namespace set %s --n 3", count > 1 ? " && " : "",
-                   map->namespaces[i].name);
-    }
-    /* The state grows only along with a namespace. A user's own namespace of this name would have
-     * more replicas, so the first command would fail, and nothing would be removed. */
-    if (count == 0)
-        APPEND(text, "quorate namespace add grow-state --kind cas --n 1 && quorate namespace set "
-                     "grow-state --n 3 && quorate namespace remove grow-state");
-    if (count > COMMANDS_SHOWN_MAX)
-        APPEND(text, " (then ask again: %u more will be left)",
-               (unsigned)(count - COMMANDS_SHOWN_MAX));
-}
-
-void quo_advise_on_copies(const struct quo_map *map, char ret[QUO_COPIES_ADVICE_MAX])
+bool quo_advise_on_copies(const struct quo_map *map, const struct quo_copies_choice *choice,
+                          char ret[QUO_COPIES_ADVICE_MAX])
 {
     const uint32_t nodes = count_staying_nodes(map);
     const struct quo_namespace *state = quo_map_cluster_namespace(map), *worst = NULL;
@@ -64,7 +103,8 @@ void quo_advise_on_copies(const struct quo_map *map, char ret[QUO_COPIES_ADVICE_
     ret[0] = '\0';
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         const struct quo_namespace *ns = &map->namespaces[i];
-        if (should_grow(ns, nodes) && (worst == NULL || ns->n < worst->n))
+        if (ns != state && lacks_copies(map, choice, ns, nodes) &&
+            (worst == NULL || ns->n < worst->n))
             worst = ns;
     }
     if (worst != NULL)
@@ -72,14 +112,16 @@ void quo_advise_on_copies(const struct quo_map *map, char ret[QUO_COPIES_ADVICE_
                worst->n == 1
                    ? "one copy of each key, so a lost disk loses keys"
                    : "two copies of each key, so its strong requests fail when one node does");
-    else if (should_state_grow(map, state, nodes))
+    else if (state != NULL && lacks_copies(map, choice, state, nodes))
         APPEND(ret, "The cluster's own state has %s, so one failed node can block changes to it.",
                state->n == 1 ? "one copy" : "two copies");
     else
-        return;
-    APPEND(ret, " For three copies, ");
-    if (nodes < COPIES)
-        APPEND(ret, "add a third node, and ask again.");
+        return false;
+    if (choice->is_declined)
+        APPEND(ret, " That was chosen; quorate copies grow changes it.");
+    else if (nodes < QUO_COPIES)
+        APPEND(ret, " For three copies, add a third node.");
     else
-        append_commands(map, nodes, ret);
+        APPEND(ret, " For three copies, run quorate copies grow; to decline, quorate copies keep.");
+    return nodes >= QUO_COPIES && !choice->is_declined;
 }

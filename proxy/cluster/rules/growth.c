@@ -19,9 +19,17 @@ static uint32_t find_namespace_setting_bit(size_t offset)
 }
 #define BIT_OF(setting) find_namespace_setting_bit(offsetof(struct quo_namespace, setting))
 
+const struct quo_namespace *quo_ns_growth_find_namespace(const struct quo_map *map,
+                                                         const struct quo_namespace_spec *spec)
+{
+    return strcmp(spec->ns.name, QUO_CLUSTER_NAMESPACE) == 0 && spec->said == BIT_OF(n)
+               ? quo_map_cluster_namespace(map)
+               : quo_map_namespace(map, quo_slice_of(spec->ns.name));
+}
+
 bool quo_ns_growth_is_requested(const struct quo_map *map, const struct quo_namespace_spec *spec)
 {
-    const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(spec->ns.name));
+    const struct quo_namespace *known = quo_ns_growth_find_namespace(map, spec);
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
 
     if (spec->verb != QUO_NAMESPACE_SET || known == NULL || (spec->said & BIT_OF(n)) == 0)
@@ -38,7 +46,7 @@ enum quo_status quo_ns_growth_check_request(const struct quo_map *map,
                                             struct quo_namespace_spec *ret_rest, char *why,
                                             size_t why_size)
 {
-    const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(spec->ns.name));
+    const struct quo_namespace *known = quo_ns_growth_find_namespace(map, spec);
     const unsigned n = spec->ns.n, majority = n / 2 + 1;
 
     if (n > map->replicas)

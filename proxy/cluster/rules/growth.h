@@ -4,6 +4,11 @@
 
 #include "proxy/cluster/rules/namespace_spec.h"
 
+/* Returns the namespace that the request names, or NULL. It finds the cluster's own only for a
+ * request that sets nothing but n. */
+const struct quo_namespace *quo_ns_growth_find_namespace(const struct quo_map *map,
+                                                         const struct quo_namespace_spec *spec);
+
 /* Returns whether the request asks for a growth, or repeats the request for the one under way. */
 bool quo_ns_growth_is_requested(const struct quo_map *map, const struct quo_namespace_spec *spec);
 

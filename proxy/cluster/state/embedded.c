@@ -101,7 +101,8 @@ static void submit_state_request(struct quo_cluster_state *state, enum quo_state
     static const char *const names[] = {[QUO_STATE_MAP] = "map",
                                         [QUO_STATE_MOVER] = "mover",
                                         [QUO_STATE_TOKENS] = "tokens",
-                                        [QUO_STATE_BACKUPS] = "backups"};
+                                        [QUO_STATE_BACKUPS] = "backups",
+                                        [QUO_STATE_COPIES] = "copies"};
     struct quo_embedded_state *embedded = QUO_CONTAINER_OF(state, struct quo_embedded_state, state);
     const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_STRONG, TIMEOUT_MS);
     const struct quo_state_answer away = {.result = QUO_STATE_AWAY};

@@ -40,8 +40,9 @@ class InForeground(unittest.TestCase):
                           QUORATE_PROXY_TLS_HOST=host, QUORATE_PROXY_LISTEN_HOST=host,
                           QUORATE_PROXY_STOP_DELAY="0")
 
-    def await_words(self, number: int, words: str) -> None:
+    def await_words(self, number: int, words: str, seconds: int = 30) -> None:
         log = self.folder / f"{number}.log"
         with contextlib.suppress(AssertionError):  # The log says more.
-            wait_until(lambda: re.search(f"(?m){words}|^quorate: ", log.read_text()), 30, words)
+            wait_until(lambda: re.search(f"(?m){words}|^quorate: ", log.read_text()), seconds,
+                       words)
         self.assertIn(words, log.read_text())

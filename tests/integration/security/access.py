@@ -13,6 +13,7 @@ TOKENS = {name: f"{name}-" + 32 * "x" for name in
            "granter")}
 OPENING = '{ name = "anyone"; write = "*"; watch = true; }'
 BODIES = {"/v1/cluster/plans": b'{"remove": ["nobody"]}', "/v1/cluster/tokens": b"identities = ();",
+          "/v1/cluster/copies": b'{"declined": false}',
           "/v1/batch": b"", "/v1/sessions:merge": b"",
           "/v1/counters/{ns}/{key}:add": b'{"by":1}',
           "/v1/timelines/{ns}:merge": b'{"names":["shop/x"]}',

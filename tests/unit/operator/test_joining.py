@@ -85,7 +85,8 @@ class OnAMachine(unittest.TestCase):
         """Begins to join while no node answers, and returns the node that would be replaced."""
         machine = Machine(self.home, os.geteuid(), {"QUORATE_NODE_DATA": f"{self.home}/node"})
         cluster = admission.admit(machine, FILE, argparse.Namespace(
-            address=address, replace=replace, proxy_only=False, via="", trusted="", zone=""))
+            address=address, replace=replace, proxy_only=False, via="", trusted="", zone="",
+            keep_copies=False))
         machine.accept(FILE)
         machine.write_identity(cluster)
         return machine.notes.replace
@@ -134,6 +135,13 @@ class Rotating(unittest.TestCase):
             client.get.return_value = dict(answer, troubles=["?"] * troubles)
             with mock.patch.object(peers, "look_at_nodes", return_value=[]):
                 self.assertEqual(actions._why_not_rotate(FILE, found), why)
+
+    def test_too_few_copies_hold_up_no_step(self) -> None:
+        client = mock.Mock()
+        client.get.return_value = {"summary": "few", "troubles": ["few"], "too_few_copies": "few"}
+        with mock.patch.object(peers, "look_at_nodes", return_value=[]):
+            self.assertEqual(
+                actions._why_not_rotate(FILE, peers.Search({"nodes": []}, client, [])), "")
 
     def join(self, slow: List[str], *words: str) -> bool:
         """Runs the command on machine a, whose settings have changed. Returns whether it restarts
