@@ -1,135 +1,87 @@
 #include "proxy/text/moment.h"
 
-#define DAY_MS UINT64_C(86400000)
+#include <stdio.h>
+#include <time.h>
 
-static uint32_t days_of_month(uint32_t year, uint32_t month)
+#define SECONDS_FORMAT "%Y-%m-%dT%H:%M:%S"
+#define SECONDS_SIZE 19u
+
+static void format_seconds(time_t seconds, char out[SECONDS_SIZE + 1])
 {
-    static const uint8_t days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    const bool is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    struct tm parts;
 
-    return days[month - 1] + (uint32_t)(month == 2 && is_leap);
-}
-
-/* Returns the days from the beginning of 1970 to the beginning of a year. */
-static uint32_t days_from_epoch_to_year(uint32_t year)
-{
-    const uint32_t last = year - 1;
-
-    return 365 * last + last / 4 - last / 100 + last / 400 - 719162;
-}
-
-/* Writes a number with leading zeros. */
-static void put_padded_digits(char *out, uint32_t value, size_t digits)
-{
-    while (digits > 0) {
-        out[--digits] = (char)('0' + value % 10);
-        value /= 10;
-    }
+    if (gmtime_r(&seconds, &parts) == NULL ||
+        strftime(out, SECONDS_SIZE + 1, SECONDS_FORMAT, &parts) == 0)
+        out[0] = '\0';
 }
 
 void quo_moment_format_rfc3339(uint64_t ms, char out[QUO_MOMENT_SIZE + 1])
 {
     ms = QUO_MIN(ms, QUO_MOMENT_MAX_MS);
-    const uint32_t in_day = (uint32_t)(ms % DAY_MS);
-    uint32_t days = (uint32_t)(ms / DAY_MS), year = 1970 + days / 366, month = 1;
-
-    while (days_from_epoch_to_year(year + 1) <= days)
-        year++;
-    days -= days_from_epoch_to_year(year);
-    while (days >= days_of_month(year, month))
-        days -= days_of_month(year, month++);
-    memcpy(out, "0000-00-00T00:00:00.000Z", QUO_MOMENT_SIZE + 1);
-    put_padded_digits(out, year, 4);
-    put_padded_digits(out + 5, month, 2);
-    put_padded_digits(out + 8, days + 1, 2);
-    put_padded_digits(out + 11, in_day / 3600000, 2);
-    put_padded_digits(out + 14, in_day / 60000 % 60, 2);
-    put_padded_digits(out + 17, in_day / 1000 % 60, 2);
-    put_padded_digits(out + 20, in_day % 1000, 3);
+    format_seconds((time_t)(ms / 1000), out);
+    snprintf(out + SECONDS_SIZE, QUO_MOMENT_SIZE + 1 - SECONDS_SIZE, ".%03uZ",
+             (unsigned)(ms % 1000));
 }
 
-static uint32_t read_digits(const uint8_t *at, size_t digits)
+/* Returns the seconds since 1970, or a negative number. The library also takes missing zeros and
+ * the 31st of February, so a text is valid only if its time is written the same way again. */
+static int64_t parse_seconds(const char *text)
 {
-    uint32_t value = 0;
+    struct tm parts = {0};
+    char again[SECONDS_SIZE + 1];
 
-    for (size_t i = 0; i < digits; i++)
-        value = 10 * value + (uint32_t)(at[i] - '0');
-    return value;
-}
-
-/* Returns whether the text begins with `form`, in which '0' stands for any digit. */
-static bool starts_with_pattern(struct quo_slice text, const char *form)
-{
-    const size_t len = strlen(form);
-
-    for (size_t i = 0; i < len; i++) {
-        const bool is_digit = i < text.len && text.data[i] >= '0' && text.data[i] <= '9';
-        if (form[i] == '0' ? !is_digit : i >= text.len || text.data[i] != (uint8_t)form[i])
-            return false;
-    }
-    return true;
+    if (strptime(text, SECONDS_FORMAT, &parts) == NULL)
+        return -1;
+    const time_t seconds = timegm(&parts);
+    format_seconds(seconds, again);
+    return strcmp(text, again) == 0 && strlen(text) == SECONDS_SIZE ? seconds : -1;
 }
 
 /* Parses a fraction of a second, cut to milliseconds. Returns its length, or 0 if there is none. */
 static size_t parse_second_fraction(struct quo_slice text, uint32_t *ret_ms)
 {
-    uint32_t scale = 100;
     size_t len = 1;
 
     *ret_ms = 0;
-    if (!starts_with_pattern(text, ".0"))
+    if (text.len == 0 || text.data[0] != '.')
         return 0;
-    for (; len < text.len && text.data[len] >= '0' && text.data[len] <= '9'; len++) {
+    for (uint32_t scale = 100; len < text.len && text.data[len] >= '0' && text.data[len] <= '9';
+         len++, scale /= 10)
         *ret_ms += scale * (uint32_t)(text.data[len] - '0');
-        scale /= 10;
-    }
-    return len;
+    return len > 1 ? len : 0;
 }
 
-/* Parses a time zone's offset from UTC. Returns false if it is invalid. */
-static bool parse_utc_offset(struct quo_slice text, int64_t *ret_ms)
+/* Parses a time zone's offset from UTC, as a time of the first day. Returns false if invalid. */
+static bool parse_utc_offset(struct quo_slice text, int64_t *ret_seconds)
 {
-    static const char *const forms[] = {"+00:00", " 00:00", "-00:00"};
+    char moment[] = "1970-01-01Thh:mm:00";
 
-    *ret_ms = 0;
+    *ret_seconds = 0;
     if (text.len == 1)
         return text.data[0] == 'Z';
-    for (size_t i = 0; i < QUO_COUNT(forms); i++) {
-        if (text.len != strlen(forms[i]) || !starts_with_pattern(text, forms[i]))
-            continue;
-        const uint32_t hours = read_digits(text.data + 1, 2),
-                       minutes = read_digits(text.data + 4, 2);
-        *ret_ms = (hours * INT64_C(60) + minutes) * (forms[i][0] == '-' ? -60000 : 60000);
-        return hours < 24 && minutes < 60;
-    }
-    return false;
+    if (text.len != strlen("+hh:mm") || memchr("+ -", text.data[0], 3) == NULL)
+        return false;
+    memcpy(strchr(moment, 'h'), text.data + 1, text.len - 1);
+    const int64_t seconds = parse_seconds(moment);
+    *ret_seconds = text.data[0] == '-' ? -seconds : seconds;
+    return seconds >= 0;
 }
 
 bool quo_moment_parse_rfc3339(struct quo_slice text, uint64_t *ret_ms)
 {
-    static const char form[] = "0000-00-00T00:00:00";
+    char head[SECONDS_SIZE + 1] = {0};
     uint32_t fraction_ms;
-    int64_t ahead_ms;
+    int64_t ahead;
 
-    if (!starts_with_pattern(text, form))
+    if (text.len < SECONDS_SIZE)
         return false;
-    struct quo_slice rest = quo_slice(text.data + sizeof form - 1, text.len - (sizeof form - 1));
+    memcpy(head, text.data, SECONDS_SIZE);
+    const struct quo_slice rest = quo_slice(text.data + SECONDS_SIZE, text.len - SECONDS_SIZE);
     const size_t fraction = parse_second_fraction(rest, &fraction_ms);
-    if (!parse_utc_offset(quo_slice(rest.data + fraction, rest.len - fraction), &ahead_ms))
+    const int64_t seconds = parse_seconds(head);
+    if (!parse_utc_offset(quo_slice(rest.data + fraction, rest.len - fraction), &ahead) ||
+        seconds < 0 || seconds < ahead)
         return false;
-    const uint32_t year = read_digits(text.data, 4), month = read_digits(text.data + 5, 2),
-                   day = read_digits(text.data + 8, 2), hour = read_digits(text.data + 11, 2),
-                   minute = read_digits(text.data + 14, 2), second = read_digits(text.data + 17, 2);
-    if (year < 1970 || month < 1 || month > 12 || day < 1 || day > days_of_month(year, month) ||
-        hour > 23 || minute > 59 || second > 59)
-        return false;
-    uint32_t days = days_from_epoch_to_year(year) + day - 1;
-    for (uint32_t i = 1; i < month; i++)
-        days += days_of_month(year, i);
-    const int64_t ms = (int64_t)(days * DAY_MS) + hour * INT64_C(3600000) +
-                       minute * INT64_C(60000) + second * INT64_C(1000) + fraction_ms - ahead_ms;
-    if (ms < 0)
-        return false;
-    *ret_ms = (uint64_t)ms;
+    *ret_ms = (uint64_t)(seconds - ahead) * 1000 + fraction_ms;
     return true;
 }

@@ -66,6 +66,8 @@ PURE_SYSTEM = {"inttypes.h", "limits.h", "stdarg.h", "stdatomic.h", "stdbool.h",
 THINKER_SYSTEM = ("stdlib.h", "yajl/")
 # What single files may include besides. The one place that may write to stderr and abort:
 FILE_SYSTEM = {"api/check.c": {"stdlib.h", "unistd.h"},
+                # The one place that knows the calendar. It reads no clock, as `symbols` checks.
+                "proxy/text/moment.c": {"time.h"},
                 # The one place that signs.
                 "proxy/session/token_text.c": {"openssl/crypto.h", "openssl/evp.h",
                                                "openssl/hmac.h"}}

@@ -19,6 +19,7 @@ TOOLCHAIN = re.compile(r"^(__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|__(asan|ubsan|
                        r"__muloti4|__divti3|llvm_.*|__start___.*|__stop___.*)$")
 ALLOCATION = re.compile(r"^(malloc|calloc|realloc|aligned_alloc|free|qsort|bsearch)$")
 PARSER = re.compile(r"^yajl_\w+$")
+CALENDAR = re.compile(r"^(gmtime_r|strftime|strptime|timegm)$")
 SIGNING = re.compile(r"^(HMAC|EVP_sha256|EVP_MAC_\w+|OpenSSL_version_num|CRYPTO_memcmp)$")
 # Reports a broken check and aborts.
 EXEMPT_OBJECTS = {"quo_base": re.compile(r"^check\.c")}
@@ -68,6 +69,8 @@ def _allowed(layer, member, symbol, below):
         patterns.append(ALLOCATION)
     if layer in THINKERS:
         patterns.append(PARSER)
+    if layer == "quo_text":
+        patterns.append(CALENDAR)
     if layer == "quo_session":
         patterns.append(SIGNING)
     return any(pattern.match(symbol) for pattern in patterns)
