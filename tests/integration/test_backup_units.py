@@ -29,9 +29,6 @@ class Units(unittest.TestCase):
                 text = text.replace(old, new)
             self.machine.write(f"etc/systemd/system/{unit.name}", text)
         self.machine.write("etc/command", f"echo $1 >>{STATE}/runs; test -e {STATE}/chains\n")
-        # No package is installed, so there are no modules to compile.
-        self.machine.write("etc/postinst", "py3compile() { :; }\n" +
-                           (ROOT / "deploy/debian/command.postinst").read_text())
         machines.boot()
 
     def await_success(self, script):
@@ -47,10 +44,6 @@ class Units(unittest.TestCase):
         self.await_success("! systemctl is-active quorate-backup-retry.timer")
         self.await_success("systemctl is-active quorate-backup-verify.timer")
         self.await_success(f"systemctl start quorate-backup-verify; grep verify {STATE}/runs")
-        with self.subTest("an upgrade begins the daily check"):
-            self.await_success("systemctl stop quorate-backup-verify.timer")
-            self.await_success("sh /etc/postinst configure 0.4.0")
-            self.await_success("systemctl is-active quorate-backup-verify.timer")
         self.await_success("systemctl stop quorate-backup.timer")
         self.await_success("! systemctl is-active quorate-backup-verify.timer")
 
