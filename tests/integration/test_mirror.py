@@ -1,50 +1,21 @@
 #!/usr/bin/env python3
 # labels: integration long
 """A mirror equals its source, says so only when it has checked, and destroys nothing."""
-import json
 import os
 import re
 import shutil
-import subprocess
 import threading
 import unittest
 from typing import Any
 
-import releases
 from clients.javascript import quorate
 from cluster import ROOT, Threads, wait_until
-from operations.backups import NAMESPACES, ChainTest, deliver, url_of
+from operations.backups import NAMESPACES, deliver, url_of
 from operations.copies import read_backup
+from operations.mirrors import MirrorTest
 from preloaded import COMMAND
 
 ACCOUNTS = 40
-
-
-class MirrorTest(ChainTest):
-    namespaces = [*NAMESPACES, {"id": 5, "name": "shops", "kind": "cas"}]
-
-    def mirror(self, *words: str, status: int = 0) -> Any:
-        return self.run_it(self.source, "mirror", "state", "--to", url_of(self.target), *words,
-                           status=status)
-
-    def start(self, url: str, *words: str) -> Any:
-        process = self.enterContext(self.begin(self.source, COMMAND, "mirror", "state", "--to", url,
-                                               "--every", "0.05", "--timeout=6", *words))
-        self.addCleanup(process.kill)
-        return process
-
-    def replaced(self) -> Any:
-        return read_backup(max(self.folder.glob("state/replaced-*")))
-
-    def assert_equal(self) -> None:
-        self.assertEqual(self.contents(self.target), self.contents(self.source))
-
-    def follow_advice(self, said: str) -> None:
-        """Types the commands where QUORATE_URL names the first cluster."""
-        lines = re.findall(r"(?m)^    quorate (.*)$", said)
-        self.assertTrue(lines, said)
-        for line in lines:
-            self.run_it(self.source, *line.split())
 
 
 class Mirror(MirrorTest):
@@ -417,58 +388,6 @@ class Guards(MirrorTest):
         for _ in range(6):
             self.assertIn("s behind", mirror.stdout.readline())
         self.assertEqual(len(asked), 1)
-
-    @unittest.skipIf(releases.why_impossible("0.2.0"), "git lacks the history")
-    def test_it_continues_where_release_0_2_0_has_stopped(self) -> None:
-        def run_old(*words: str, status: int = 0) -> None:
-            run = self.begin(self.source, "deploy/quorate", *words, stdin=subprocess.DEVNULL)
-            self.assertEqual((run.communicate()[1] * (not status), run.returncode), ("", status))
-        self.unpack_release("0.2.0")
-        self.fill()
-        old = ["mirror", "state", "--once", "--to"]
-        run_old(*old, url_of(self.target))
-        run_old("backup", "monday", "--chain")
-        self.change()
-        run_old(*old, self.relay(self.target, batches=1).option.removeprefix("--url="), status=1)
-        self.assertTrue((self.folder / "state/next/manifest.json").exists())
-        shutil.copytree(self.folder / "state", self.folder / "spare")
-        for _ in range(2):
-            run = self.begin_preloaded(self.source, "mirror", "spare", "--finish", "--to",
-                                       url_of(self.target))
-            self.assertIn("bank is not checked", run.communicate()[0])
-            self.assertEqual(run.returncode, 3)
-        self.assert_equal()
-
-        self.change_again()
-        self.copy.delete("default", "still/1")
-        self.assertIn("left it: the key 'still/1'", self.mirror("--once", status=1))
-        self.copy.batch([{"op": "put", "ns": "default", "key": "still/1", "ttl": "none"}])
-        self.mirror("--once")
-        self.assert_equal()
-        self.assertIn("contains_writes_before",
-                      json.loads((self.folder / "state/applied/manifest.json").read_text()))
-        run_old(*old, url_of(self.target), status=1)
-        self.assertIn("changes", self.run_it(self.source, "backup", "next", "--since=monday"))
-        self.run_it(self.source, "verify", "next", "--cluster")
-
-    @unittest.skipIf(releases.why_impossible("0.3.0"), "git lacks the history")
-    def test_the_timer_and_the_mirror_of_release_0_3_0_go_on(self) -> None:
-        def run_old(*words: str) -> None:
-            run = self.begin(self.source, "deploy/quorate", *words, stdin=subprocess.DEVNULL)
-            self.assertEqual((run.communicate()[1], run.returncode), ("", 0))
-        self.unpack_release("0.3.0", "api/clients/python")
-        timer, mirror = ["backup", "all", "--keep=1h"], ["mirror", "state", "--to",
-                                                         url_of(self.target)]
-        for words in timer, timer, [*mirror, "--once"]:
-            run_old(*words)
-        self.q.put("bank", "ada", "1")
-        self.assertIn("1 change", self.run_it(self.source, *timer))
-        self.assertIn("1 change", self.mirror("--once"))
-        run_old("verify", "all/latest", "--cluster")
-        run_old(*mirror, "--finish")
-        self.assertIn("finished before", self.mirror("--finish"))
-        self.assertIn("Deleted 3 backups", self.run_it(self.source, "backup", "all", "--keep=1ms",
-                                                       "--base-every=1ms"))
 
 
 if __name__ == "__main__":

@@ -16,8 +16,6 @@ import time
 import unittest
 from typing import Any
 
-import releases
-from client import ROOT
 from clients.javascript import quorate
 from cluster import Cluster
 from preloaded import Run
@@ -198,12 +196,6 @@ class ChainTest(BackupTest):
 
     def manifest(self, name: str) -> Any:
         return json.loads((self.folder / name / "manifest.json").read_text())
-
-    def unpack_release(self, release: str, *more: str) -> None:
-        """Its command is then deploy/quorate."""
-        files = subprocess.check_output(
-            ["git", "archive", releases.COMMITS[release], "deploy", *more], cwd=ROOT)
-        subprocess.run(["tar", "-xC", self.folder], input=files, check=True)
 
     def lose_positions(self) -> None:
         node = self.source.nodes[0]

@@ -1,27 +1,79 @@
-"""Cases in which all programs are killed at work. The first programs may be today's or those of an
-earlier release, and today's start in their place."""
+"""Cases in which all programs are killed at work, and today's start in their place. The killed ones
+are today's too, unless a case names the release whose stores it takes from tests/golden."""
 import json
 import threading
+import time
 import unittest
-import uuid
+from typing import Any
 
-from cluster import BIN, FAKETIME, Cluster, wait_until
-from releases import LAST, build
+from cluster import FAKETIME, Cluster, wait_until
+from stores.stored_data import find_archive, pack, unpack_as_original, write
 
-LATER = {**FAKETIME, "FAKETIME": "+2d"}
-PATIENT = {"Content-Type": "application/x-ndjson", "Idempotency-Key": f'"{uuid.uuid4()}"'}
-HOUR = 3600
+PATIENT = {"Content-Type": "application/x-ndjson", "Idempotency-Key": '"patient"'}
+HOUR, DAY = 3600, 86400
 
 
-class Release(unittest.TestCase):
-    def first_programs(self):
-        return BIN
+class PowerCut(unittest.TestCase):
+    name, version = "", ""
+    namespace = "bank"
+    options: dict[str, Any] = {}  # These are for the cluster.
+
+    def work(self):
+        """Uses the cluster before the cut. The result becomes `self.noted`, by way of JSON."""
+        raise NotImplementedError
+
+    @classmethod
+    def get_archive(cls, version):
+        return find_archive(f"power-cuts/{cls.name}", version)
+
+    @classmethod
+    def make(cls, version, programs):
+        case = cls()
+        with Cluster(programs=programs, **cls.options) as cluster:
+            noted = case.work_until_cut(cluster)
+            pack(cls.get_archive(version), cluster, {"noted": noted, "cut_at": time.time()})
+
+    def work_until_cut(self, cluster):
+        self.cluster, self.lag = cluster, 0
+        self.connect()
+        noted = self.work()
+        self.kill_all()
+        return noted
 
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(
-            nodes=2, replicas=1, programs=self.first_programs(),
-            namespaces=[{"id": 1, "name": "bank", "kind": "cas", "timeout_ms": 10000}]))
-        self.client = self.cluster.client(namespace="bank", contract=None)
+        cluster = Cluster(**self.options)
+        if not self.version:
+            self.noted = self.work_until_cut(self.enterContext(cluster))
+            return
+        self.cluster = cluster
+        self.addCleanup(cluster.__exit__, None, None, None)
+        stored = unpack_as_original(self.get_archive(self.version), cluster)
+        self.noted, self.lag = stored["noted"], int(time.time() - stored["cut_at"]) - 1
+
+    def connect(self):
+        self.client = self.cluster.client(namespace=self.namespace, contract=None)
+
+    def kill_all(self):
+        for process in reversed(self.cluster.processes()):
+            if process.is_running():
+                process.kill()
+
+    def set_clocks(self, seconds):
+        """From their next start on, the processes live so long after the cut."""
+        for process in self.cluster.processes():
+            process.environment.update(FAKETIME, FAKETIME=f"{seconds - self.lag:+}")
+
+    def restart(self, seconds=0):
+        self.kill_all()
+        self.set_clocks(seconds)
+        self.cluster.start()
+        self.connect()
+
+
+class Release(PowerCut):
+    name = "intents"
+    options = {"nodes": 2, "replicas": 1,
+               "namespaces": [{"id": 1, "name": "bank", "kind": "cas", "timeout_ms": 10000}]}
 
     def look(self, key):
         return self.client.request("GET", f"/v1/kv/bank/{key}/replicas").json
@@ -30,7 +82,7 @@ class Release(unittest.TestCase):
         return next(key for key in (f"{letter}{number}" for number in range(100))
                     if self.look(key)["replicas"][0]["node"] == node.name)
 
-    def hold(self):
+    def work(self):
         """Kills all processes before a transfer's last key has decided. Returns its payer,
         payee and body."""
         payer, payee = (self.key_on(node, letter)
@@ -54,17 +106,10 @@ class Release(unittest.TestCase):
         payment.join()
         return payer, payee, body
 
-    def start(self, environment):
-        for process in self.cluster.processes():
-            process.programs = BIN
-            process.environment.update(environment)
-        self.cluster.start()
-        self.client = self.cluster.client(namespace="bank")
-
     def test_a_recent_batch_is_undone_and_then_goes_through_once(self):
-        payer, payee, body = self.hold()
-        self.start({})
-        client = self.client
+        payer, payee, body = self.noted
+        self.restart()
+        client = self.cluster.client(namespace="bank")
         self.assertEqual(client.add(payer, 1).json, {"value": 101})
         for _ in range(2):
             answer = client.request("POST", "/v1/batch?atomic=1", body, PATIENT)
@@ -72,29 +117,29 @@ class Release(unittest.TestCase):
         self.assertEqual([client.get(key).body for key in (payer, payee)], [b"51", b"50"])
 
     def test_a_stated_outcome_does_not_replace_one_that_is_only_out_of_reach(self):
-        payer, _, _ = self.hold()
+        payer, _, _ = self.noted
+        self.set_clocks(2 * DAY)
         for process in self.cluster.nodes[0], self.cluster.proxies[0]:
-            process.programs = BIN
-            process.environment.update(LATER)
             process.start(wait=False)
         wait_until(lambda: b'"held"' in self.cluster.proxies[0].get(
             f"/v1/kv/bank/{payer}/replicas")[2], 30, "the payer is reached")
-        self.client = self.cluster.client(namespace="bank", contract=None)
+        self.connect()
         path = self.look(payer)["held"]["operation"] + ":resolve?as=applied&timeout=500ms"
         self.assertGreater(self.client.request("POST", path).status, 500)
         self.assertEqual(self.client.get(payer, "level=eventual").body, b"100")
 
     def test_an_old_batch_is_settled_without_an_operator(self):
-        payer, _, _ = self.hold()
-        self.start(LATER)
+        payer, _, _ = self.noted
+        self.restart(2 * DAY)
         self.assertEqual(self.client.add(payer, 1).json, {"value": 101})
         self.assertEqual(self.cluster.quorate("release", f"bank/{payer}"),
                          f"Nothing holds bank/{payer}.\n")
 
 
-class LateRepeats(unittest.TestCase):
-    def first_programs(self):
-        return BIN
+class LateRepeats(PowerCut):
+    name = "transfers"
+    options = {"nodes": 1, "timeout_ms": 60000,
+               "node_settings": f"delete_grace_ms = {4000 * HOUR}; collect_every_ms = 200;"}
 
     def pay(self, name, amount):
         """Returns what a repetition has to show again: the status, sums, ETags and ids."""
@@ -107,14 +152,6 @@ class LateRepeats(unittest.TestCase):
         return [{name: line.get(name) for name in names}
                 for line in map(json.loads, answer.body.splitlines())]
 
-    def restart(self, cluster, seconds, programs):
-        for process in cluster.processes():
-            process.kill()
-            process.programs = programs
-            process.environment.update(FAKETIME, FAKETIME=f"+{seconds}")
-        cluster.start()
-        self.client = cluster.client(namespace="bank", contract=None)
-
     def check_repetitions(self, rent, yacht):
         self.assertEqual(self.pay("rent", 30), rent)
         self.assertEqual(self.pay("yacht", 500), yacht)
@@ -126,11 +163,7 @@ class LateRepeats(unittest.TestCase):
                 answer = self.client.request(method, path + suffix)
                 self.assertEqual(answer.json["state"], "applied", answer)
 
-    def test_a_day_holds_although_deletes_are_kept_for_only_four_hours(self):
-        cluster = self.enterContext(Cluster(
-            nodes=1, programs=self.first_programs(), timeout_ms=60000,
-            node_settings=f"delete_grace_ms = {4000 * HOUR}; collect_every_ms = 200;"))
-        self.client = cluster.client(namespace="bank", contract=None)
+    def work(self):
         self.client.put("payer", b"100")
         rent, yacht = self.pay("rent", 30), self.pay("yacht", 500)
         self.assertEqual((rent[0]["status"], yacht[0]["status"]), (200, 412))
@@ -141,65 +174,61 @@ class LateRepeats(unittest.TestCase):
         self.client.delete("gone", namespace="cache")
 
         # These writes make the accounts forget that they have notes.
-        self.restart(cluster, HOUR, self.first_programs())
+        self.restart(HOUR)
         for key in 3 * ("payer", "payee"):
             self.assertEqual(self.client.add(key, 0).status, 200)
+        return rent, yacht
 
-        self.restart(cluster, 23 * HOUR, BIN)
+    def test_a_day_holds_although_deletes_are_kept_for_only_four_hours(self):
+        cluster, (rent, yacht) = self.cluster, self.noted
+        self.restart(23 * HOUR)
         wait_until(lambda: cluster.nodes[0].metric("quorate_node_collected_total") > 0, 60,
                    "the delete of kind lww is dropped")
         self.check_repetitions(rent, yacht)
         self.assertEqual(self.client.get("payee").body, b"100")
         self.assertEqual(cluster.nodes[0].metric("quorate_node_collected_total"), 1)
 
-        self.restart(cluster, 26 * HOUR, BIN)
+        self.restart(26 * HOUR)
         wait_until(lambda: cluster.nodes[0].metric("quorate_node_tombstones") == 0, 60,
                    "the notes are dropped")
 
 
-class IntentsLeftBehind(Release):
-    version = LAST
+class DeferredAdditions(PowerCut):
+    name, namespace = "deferred", "likes"
+    options = {"namespaces": [{"id": 1, "name": "likes", "kind": "crdt", "timeout_ms": 10000}]}
 
-    def first_programs(self):
-        return build(self.version)
+    def add_all(self):
+        answers = [self.client.add("post", 1, "level=quorum", headers={"Idempotency-Key": f'"{n}"'})
+                   for n in range(30)]
+        self.assertLess(max(answer.status for answer in answers), 300, answers)
+        self.assertEqual(self.client.request("GET", "/v1/counters/likes/post").json, {"value": 30})
 
+    @staticmethod
+    def is_deferring(node):
+        return b"\nquorate_node_partitions_deferring 0" not in node.get("/metrics")[2]
 
-class TransfersAnsweredBefore(LateRepeats):
-    version = LAST
-
-    def first_programs(self):
-        return build(self.version)
-
-
-class DeferredAdditionsLeftBehind(unittest.TestCase):
-    version = LAST
+    def work(self):
+        self.cluster.nodes[2].kill()
+        self.add_all()
+        self.assertTrue(self.is_deferring(self.cluster.nodes[0]))
 
     def test_they_are_folded_and_count_once(self):
-        cluster = self.enterContext(Cluster(
-            programs=build(self.version),
-            namespaces=[{"id": 1, "name": "likes", "kind": "crdt", "timeout_ms": 10000}]))
-
-        def add_all():
-            client = cluster.client(namespace="likes", contract=None)
-            answers = [client.add("post", 1, "level=quorum", headers={"Idempotency-Key": f'"{n}"'})
-                       for n in range(30)]
-            self.assertLess(max(answer.status for answer in answers), 300, answers)
-            self.assertEqual(client.request("GET", "/v1/counters/likes/post").json, {"value": 30})
-
-        def is_deferring(node):
-            return b"\nquorate_node_partitions_deferring 0" not in node.get("/metrics")[2]
-
-        cluster.nodes[2].kill()
-        add_all()
-        self.assertTrue(is_deferring(cluster.nodes[0]))
-        for process in cluster.nodes[:2] + cluster.proxies:
-            process.kill()
-        for process in cluster.processes():
-            process.programs = BIN
-        cluster.start()
-        wait_until(lambda: not any(map(is_deferring, cluster.nodes)), 30, "all are folded")
-        add_all()
+        self.restart()
+        wait_until(lambda: not any(map(self.is_deferring, self.cluster.nodes)), 30,
+                   "all are folded")
+        self.add_all()
 
 
-# In these, the old programs are killed at work, and today's start in their place.
-AFTER_A_POWER_CUT = IntentsLeftBehind, TransfersAnsweredBefore, DeferredAdditionsLeftBehind
+class UnindexedDeletes(PowerCut):
+    """Release 0.3.0 kept no index of its deletes."""
+
+    name, namespace, options = "deletes", "default", {"nodes": 1}
+
+    def work(self):
+        write(self.client)
+        self.assertEqual(self.cluster.nodes[0].terminate(), 0)
+
+    def test_they_are_collected(self):
+        self.restart(2 * DAY)
+        wait_until(lambda: self.cluster.nodes[0].metric("quorate_node_collected_total") == 4, 60,
+                   "three deleted keys and a removed element are dropped")

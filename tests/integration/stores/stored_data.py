@@ -131,6 +131,29 @@ def unpack(archive, cluster):
     return json.loads((cluster.folder / "answers.json").read_text())
 
 
+def crc32c(data):
+    crc = 0xffffffff
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+    return crc ^ 0xffffffff
+
+
+def unpack_as_original(archive, cluster):
+    """Like unpack(), but the nodes do not take their directories for copies, which may lack writes.
+    So each mark has to name the file that now holds it (storage-node/engine/mark.h)."""
+    answers = unpack(archive, cluster)
+    for node in cluster.nodes:
+        mark = node.data / "LIFE"
+        found = subprocess.check_output(["stat", "--format=%i %.9W", mark], env={"LC_ALL": "C"})
+        inode, seconds, nanoseconds = map(int, found.replace(b".", b" ").split())
+        text = mark.read_text().partition("inode")[0] + \
+            f"inode {inode:016x}\nborn {seconds:016x}.{nanoseconds:08x}\n"
+        mark.write_text(f"{text}crc32c {crc32c(text.encode()):08x}\n")
+    return answers
+
+
 class Basics(unittest.TestCase):
     """Every release has stored what write() makes."""
 
