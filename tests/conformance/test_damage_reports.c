@@ -78,7 +78,30 @@ static void write_damaged_table(enum quo_family family)
 
 static bool is_news(enum quo_family family)
 {
-    return quo_damage_record_read_error(&damage, &database, family, key_of(3), error);
+    return quo_damage_record_read_error(&damage, &database, family, key_of(3), error) ==
+           QUO_FINDING_NEW;
+}
+
+static bool locate(const char *message, bool is_interrupted)
+{
+    const _Atomic bool flag = is_interrupted;
+
+    return quo_damage_locate_by_scan(&damage, &database, message, &flag);
+}
+
+TEST(a_block_that_is_not_at_the_readers_key_is_left_to_a_scan_which_can_be_interrupted)
+{
+    write_damaged_table(QUO_FAMILY_DATA);
+    assert_int_equal(
+        quo_damage_record_read_error(&damage, &database, QUO_FAMILY_DATA, key_of(1), error),
+        QUO_FINDING_ELSEWHERE);
+    assert_false(locate(error, true));
+    assert_int_equal(quo_damage_count_holes(&damage), 0);
+    assert_true(locate(error, false));
+    assert_non_null(strstr(told, "partitions 2 to 3,"));
+    assert_int_equal(
+        quo_damage_record_read_error(&damage, &database, QUO_FAMILY_DATA, key_of(1), error),
+        QUO_FINDING_KNOWN);
 }
 
 TEST(only_holes_among_records_are_announced_and_kept_until_they_are_healed)
@@ -87,13 +110,12 @@ TEST(only_holes_among_records_are_announced_and_kept_until_they_are_healed)
 
     for (size_t i = 0; i < 3; i++) {
         write_damaged_table(families[i]);
-        assert_true(quo_damage_locate_by_scan(&damage, &database, error));
+        assert_true(locate(error, false));
         assert_non_null(strstr(told, i < 2 ? "partitions 2 to 3," : "list of changes"));
         assert_false(is_news(families[i]));
         assert_int_equal(damage.blocks, i + 1);
     }
-    assert_false(
-        quo_damage_locate_by_scan(&damage, &database, "Corruption: 9999.sst offset 0 size 9"));
+    assert_false(locate("Corruption: 9999.sst offset 0 size 9", false));
     quo_database_close(&database);
     quo_damage_remove_bad_blocks(&damage, false);
     assert_int_equal(count_holes_after_restart(), 3);

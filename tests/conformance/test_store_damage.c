@@ -198,23 +198,25 @@ static void flip(const char *path, off_t at)
     close(fd);
 }
 
-static enum quo_status count_records(struct world *w, uint32_t *ret)
+static enum quo_status count_in_range(struct world *w, struct quo_range range, uint32_t *ret)
 {
     bool done = false;
-    struct quo_range range = {
-        .load = {.family = QUO_FAMILY_DATA, .done = load_done, .context = &done},
-        .hi = quo_slice_of("\xff"),
-        .count_max = 2 * RECORDS,
-        .bytes_max = UINT32_MAX,
-        .value_max = 1,
-    };
 
+    range.load = (struct quo_load){.family = QUO_FAMILY_DATA, .done = load_done, .context = &done};
+    range.count_max = 2 * RECORDS;
+    range.bytes_max = UINT32_MAX;
+    range.value_max = 1;
     w->store->ops->range(w->store, &range);
     while (!done)
         pump_one(&w->pump);
     *ret = range.count;
     w->store->ops->range_release(w->store, &range);
     return range.load.status;
+}
+
+static enum quo_status count_records(struct world *w, uint32_t *ret)
+{
+    return count_in_range(w, (struct quo_range){.hi = quo_slice_of("\xff")}, ret);
 }
 
 #define TEST_ON_OLD_AND_NEW(test)                                                                  \
@@ -245,6 +247,50 @@ TEST(a_scan_is_whole_or_fails)
         flip(tables[i], 100);
     }
     assert_true(failed >= 2);
+}
+
+static off_t size_of(const char *path)
+{
+    int fd = open(path, O_RDONLY);
+    off_t size = lseek(fd, 0, SEEK_END);
+
+    close(fd);
+    return size;
+}
+
+enum place { FIRST_BLOCK, LAST_BLOCK, INDEX };
+
+/* A descending scan enters a table at its last block, and goes backwards through its index. */
+static void expect_descending_scan_to_fail(struct world *w, enum place place)
+{
+    const struct quo_range range = {
+        .heads = (const uint8_t *)"\0\0", .head_count = 1, .head_len = 2, .is_descending = true};
+    char tables[TABLES_MAX][512];
+    struct quo_table_facts facts;
+    uint32_t found;
+
+    list_tables(w, tables);
+    assert_true(quo_table_read_metadata(AT_FDCWD, tables[1], &facts));
+    const off_t offsets[] = {100, (off_t)facts.data_end - 100, size_of(tables[1]) - 2000};
+    flip(tables[1], offsets[place]);
+    flip(tables[1], offsets[place] + 1);
+    open_store(w);
+    assert_int_equal(count_in_range(w, range, &found), QUO_CORRUPT);
+}
+
+TEST(a_descending_scan_fails_at_the_first_block_of_a_table)
+{
+    expect_descending_scan_to_fail(*state, FIRST_BLOCK);
+}
+
+TEST(a_descending_scan_fails_at_the_last_block_of_a_table)
+{
+    expect_descending_scan_to_fail(*state, LAST_BLOCK);
+}
+
+TEST(a_descending_scan_fails_at_the_index_of_a_table)
+{
+    expect_descending_scan_to_fail(*state, INDEX);
 }
 
 static bool is_in(struct quo_slice key, const uint8_t *lo, size_t lo_len, const uint8_t *hi,
@@ -308,15 +354,6 @@ static uint32_t first_unreadable(struct world *w)
         number++;
     assert_in_range(number, 0, RECORDS - 1);
     return number;
-}
-
-static off_t size_of(const char *path)
-{
-    int fd = open(path, O_RDONLY);
-    off_t size = lseek(fd, 0, SEEK_END);
-
-    close(fd);
-    return size;
 }
 
 TEST_ON_OLD_AND_NEW(a_hole_is_told_and_the_rest_is_read)

@@ -187,6 +187,39 @@ TEST(refuses_while_full_and_comes_back)
     expect_what_was_acknowledged(w, w->store);
 }
 
+static void leave_free_inodes(struct world *w, uint64_t count)
+{
+    struct statvfs disk;
+    char option[64];
+
+    assert_int_equal(statvfs(w->scratch.root, &disk), 0);
+    snprintf(option, sizeof option, "nr_inodes=%llu",
+             (unsigned long long)(disk.f_files - disk.f_ffree + count));
+    assert_int_equal(mount("tmpfs", w->scratch.root, "tmpfs", MS_REMOUNT, option), 0);
+}
+
+/* The log has failed, so the store wants to be opened again, which takes several new files. */
+TEST(reads_go_on_while_too_few_files_can_be_made)
+{
+    struct world *w = *state;
+
+    if (!can_mount)
+        test_skip("this user cannot mount a small disk");
+    assert_int_equal(write_next(w), QUO_OK);
+    fill_disk(w);
+    write_until_full(w);
+    make_room(w);
+    for (uint64_t count = 0; count < 20; count++) {
+        leave_free_inodes(w, count);
+        const enum quo_status status = write_next(w);
+        assert_true(status == QUO_OK || status == QUO_DISK_FULL);
+        expect_what_was_acknowledged(w, w->store);
+    }
+    leave_free_inodes(w, 1000);
+    wait_until_writable(w);
+    expect_what_was_acknowledged(w, w->store);
+}
+
 /* Nothing is in memory to be flushed, and so nothing that makes RocksDB begin a fresh log. */
 TEST(comes_back_when_full_from_the_start)
 {

@@ -19,6 +19,7 @@ static uint8_t table[FOOTER_AT + 53];
 static void put_block(size_t at, const char *bytes, size_t size)
 {
     memcpy(table + at, bytes, size);
+    table[at + size] = 0;
     quo_put_u32(table + at + size + 1, __builtin_bswap32((uint32_t)XXH3_64bits(bytes, size)));
 }
 
@@ -49,10 +50,9 @@ static void expect_table_on_disk(void)
     close(fd);
 }
 
-static enum quo_status replace_block(const struct quo_table_block *block, const char *key)
+static enum quo_status replace_block(const struct quo_table_block *block)
 {
-    return quo_table_block_replace_by_delete(disk.directory, block, quo_slice_of(key), why,
-                                             sizeof why);
+    return quo_table_block_empty(disk.directory, block, why, sizeof why);
 }
 
 TEST(nothing_is_believed_of_a_table_with_another_format_or_damaged_properties)
@@ -64,7 +64,7 @@ TEST(nothing_is_believed_of_a_table_with_another_format_or_damaged_properties)
     for (size_t i = 0; i < QUO_COUNT(places); i++) {
         save_table(places[i], 2);
         assert_false(quo_table_read_metadata(disk.directory, data.file, &facts));
-        expect_refusal(replace_block(&data, "k"), QUO_UNSUPPORTED, "not in a data block");
+        expect_refusal(replace_block(&data), QUO_UNSUPPORTED, "not in a data block");
     }
     assert_int_equal(quo_table_block_try_repair(disk.directory, &data), QUO_UNSUPPORTED);
     save_table(0, 0);
@@ -101,20 +101,23 @@ TEST(any_one_bit_of_a_block_or_its_trailer_is_set_right_but_no_two)
 static enum quo_status replace_damaged_block(void)
 {
     save_table(0, 3);
-    expect_refusal(replace_block(&filter, "k"), QUO_UNSUPPORTED, "1.sst at byte 33");
-    expect_refusal(replace_block(&data, "kk"), QUO_UNSUPPORTED, "too small");
-    return replace_block(&data, "k");
+    expect_refusal(replace_block(&filter), QUO_UNSUPPORTED, "1.sst at byte 33");
+    expect_refusal(replace_block(&(struct quo_table_block){"1.sst", 0, 25}), QUO_UNSUPPORTED,
+                   "too small");
+    return replace_block(&data);
 }
 
-TEST(a_damaged_block_becomes_one_deletion_if_that_fits)
+TEST(a_damaged_block_becomes_an_empty_one)
 {
-    assert_int_equal(replace_block(&data, "k"), QUO_NOT_FOUND);
+    assert_int_equal(replace_block(&data), QUO_NOT_FOUND);
     assert_int_equal(quo_table_block_try_repair(disk.directory, &data), QUO_IO_ERROR);
-    expect_refusal(replace_block(&(struct quo_table_block){".", 0, 28}, "k"), QUO_IO_ERROR,
+    expect_refusal(replace_block(&(struct quo_table_block){".", 0, 28}), QUO_IO_ERROR,
                    strerror(EISDIR));
     expect_durable(replace_damaged_block, "ws", true);
-    /* These are the three lengths, the key, a deletion with number 1, and one restart point. */
-    put_block(0, "\0\211\200\200\200\0\200\200\200\200\0k\0\1\0\0\0\0\0\0\0\0\0\0\1\0\0\0",
-              data.size);
+    /* This expands to 24 bytes: five restart points and their count. */
+    put_block(0, "\230\200\200\200\0\22\0\1\0\360\2\0\0\0\0\0\0\0\0\0\0\0\0\0\5\0\0\0", data.size);
+    table[data.size] = 4;
+    quo_put_u32(table + data.size + 1, __builtin_bswap32((uint32_t)XXH3_64bits(table, data.size) ^
+                                                         4 * UINT32_C(0x6b9083d9)));
     expect_table_on_disk();
 }

@@ -41,15 +41,23 @@ void quo_damage_free(struct quo_damage *damage);
  * disk cannot read the block at all, its size is given as 0. */
 bool quo_damage_parse_error(const char *message, struct quo_table_block *ret);
 
-/* Records the damage that made a read or scan fail at `key` with this message. Returns true if the
- * loop thread has something new to handle. */
-bool quo_damage_record_read_error(struct quo_damage *damage, const struct quo_database *database,
-                                  enum quo_family family, struct quo_slice key,
-                                  const char *message);
-/* Handles a failed compaction, whose message names no key, by scanning the table until the damage
- * is met. Returns the same as quo_damage_record_read_error. */
+enum quo_finding {
+    QUO_FINDING_KNOWN,     /* There is nothing to do. */
+    QUO_FINDING_NEW,       /* The loop thread has something new to handle. */
+    QUO_FINDING_ELSEWHERE, /* The block is not at the key: use quo_damage_locate_by_scan. */
+};
+
+/* Records the damage that made a read or scan fail with this message, if it lies at `key`. That
+ * takes some hundred seeks. */
+enum quo_finding quo_damage_record_read_error(struct quo_damage *damage,
+                                              const struct quo_database *database,
+                                              enum quo_family family, struct quo_slice key,
+                                              const char *message);
+/* Scans the keys of the table that the message names, and records the first damage there. That can
+ * take minutes, but ends early once *is_interrupted is set. Returns whether the loop thread has
+ * something new to handle. */
 bool quo_damage_locate_by_scan(struct quo_damage *damage, const struct quo_database *database,
-                               const char *message);
+                               const char *message, const _Atomic bool *is_interrupted);
 
 /* Records that the stub of this key has no large record. Returns false if that is not possible now.
  */

@@ -11,6 +11,8 @@
 #define NO_QUOTA "Disk quota exceeded"
 /* Room for a manifest, a log and a small table, on top of what recovery writes out. */
 #define REOPEN_SLACK_BYTES (8u * 1024 * 1024)
+/* Opening makes a table for each family, a manifest, two logs, and some temporary files. */
+#define REOPEN_FILES (QUO_DATABASE_FAMILIES + 8)
 
 static bool contains_substring(const char *text, const char *what)
 {
@@ -79,18 +81,20 @@ bool quo_full_disk_admit_write(int directory, uint64_t reserve, uint64_t bytes, 
     return disk_free >= needed;
 }
 
-/* Returns whether a file of this size can be created, which is the only way to detect a quota. */
-static bool can_allocate_file(int directory, uint64_t bytes)
+/* Returns whether the files that opening needs can be created, with so many bytes in all. Trying is
+ * the only way to detect a quota. */
+static bool can_allocate_files(int directory, uint64_t bytes)
 {
-    int fd = openat(directory, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-    bool full = false;
+    int fds[REOPEN_FILES], count = 0;
 
-    if (fd < 0)
-        return errno != ENOSPC && errno != EDQUOT;
-    if (fallocate(fd, 0, 0, (off_t)bytes) != 0)
-        full = errno == ENOSPC || errno == EDQUOT;
-    close(fd);
-    return !full;
+    while (count < REOPEN_FILES &&
+           (fds[count] = openat(directory, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600)) >= 0)
+        count++;
+    const bool has_failed = count < REOPEN_FILES || fallocate(fds[0], 0, 0, (off_t)bytes) != 0;
+    const bool is_full = has_failed && (errno == ENOSPC || errno == EDQUOT);
+    while (count > 0)
+        close(fds[--count]);
+    return !is_full;
 }
 
 bool quo_full_disk_may_reopen(const struct quo_database *database, int directory, uint64_t reserve)
@@ -99,5 +103,5 @@ bool quo_full_disk_may_reopen(const struct quo_database *database, int directory
     const uint64_t bytes =
         REOPEN_SLACK_BYTES + quo_database_sum_property(database, "rocksdb.cur-size-all-mem-tables");
 
-    return free_disk_bytes(directory) >= reserve + bytes && can_allocate_file(directory, bytes);
+    return free_disk_bytes(directory) >= reserve + bytes && can_allocate_files(directory, bytes);
 }

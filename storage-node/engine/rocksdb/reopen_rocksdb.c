@@ -117,6 +117,8 @@ static void delete_displaced_range(struct rocks_store *s, const struct quo_hole 
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     size_t len;
 
+    /* An iterator that heeds range deletions hides some errors, see scan_rocksdb.c. */
+    rocksdb_readoptions_set_ignore_range_deletions(options, 1);
     rocksdb_readoptions_set_iterate_upper_bound(options, (const char *)hole->hi.data, hole->hi.len);
     rocksdb_iterator_t *rows = rocksdb_create_iterator_cf(s->database.db, options, meta);
     for (rocksdb_iter_seek(rows, (const char *)hole->lo.data, hole->lo.len);
@@ -186,8 +188,14 @@ void quo_rocks_remove_bad_blocks(struct rocks_store *s)
         quo_large_delete_lost_stubs(s);
         (void)eventfd_write(s->keeper_bell, 1);
     }
-    if (!s->wants_mending || s->commit != NULL || atomic_load(&s->pins) != 0)
+    if (!s->wants_mending || s->commit != NULL || atomic_load(&s->pins) != 0 ||
+        quo_rocks_monotonic_ms() < s->mend_due_ms)
         return;
+    /* A database that cannot be opened again would fail all reads, and not only those of a hole. */
+    if (!quo_full_disk_may_reopen(&s->database, s->directory, 0)) {
+        s->mend_due_ms = quo_rocks_monotonic_ms() + REOPEN_EVERY_MS;
+        return;
+    }
     lock_database_exclusively(s);
     if (atomic_load(&s->pins) == 0) {
         s->wants_mending = false;

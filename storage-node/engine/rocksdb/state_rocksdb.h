@@ -72,10 +72,11 @@ struct rocks_store {
     struct quo_damage damage;
     struct quo_hole_watcher *watcher; /* or NULL */
     bool wants_mending;               /* the database must be reopened to remove damage */
-    _Atomic bool damage_found;        /* there is new damage to announce */
-    _Atomic bool lost_record_found;   /* a read has met a stub without its record */
-    bool has_lost_stubs;              /* such stubs were announced, and must be deleted */
-    bool failed;                      /* a write's outcome is unknown, so no more are accepted */
+    int64_t mend_due_ms;            /* If the disk has no room for that, it is tried again then. */
+    _Atomic bool damage_found;      /* there is new damage to announce */
+    _Atomic bool lost_record_found; /* a read has met a stub without its record */
+    bool has_lost_stubs;            /* such stubs were announced, and must be deleted */
+    bool failed;                    /* a write's outcome is unknown, so no more are accepted */
     char failure[MESSAGE_MAX];
 
     /* The readers. Ranges have their own, so that no read of a key waits behind one. */
@@ -97,9 +98,9 @@ struct rocks_store {
     /* Whether automatic compactions would not fit on the disk, and whether they are turned off. */
     _Atomic bool is_cramped, is_paused;
     _Atomic bool stopping;
-    pthread_mutex_t mutex; /* guards the next two */
-    bool survey;           /* the keeper must find the damage that stopped a compaction */
-    char survey_message[MESSAGE_MAX]; /* that compaction's error message */
+    pthread_mutex_t mutex;            /* guards the next two */
+    bool survey;                      /* the keeper must find damage whose keys are not known */
+    char survey_message[MESSAGE_MAX]; /* RocksDB's message about it */
 
     _Atomic uint64_t commits, syncs, loads_served, reopened, ranges_stopped;
 };
@@ -125,6 +126,10 @@ static inline void disable_perf_counters(void)
 /* If a block with keys of derived_keys.h was removed, deletes their mark. Requires an open database
  * without a commit under way. Returns false, with s->failure, if that cannot be written. */
 bool quo_rocks_invalidate_derived_keys(struct rocks_store *s);
+
+/* Asks the keeper to find the damage that RocksDB's message names, unless it has yet to begin
+ * another such search. Any thread may call this. */
+void quo_rocks_request_damage_search(struct rocks_store *s, const char *message);
 
 int64_t quo_rocks_monotonic_ms(void);
 

@@ -19,14 +19,9 @@
 #define FOOTER_HANDLES 40u
 #define MAGIC UINT64_C(0x88e241b785f4cff7)
 #define NOT_COMPRESSED 0u
-#define INTERNAL_KEY_TAIL 8u /* u8 type, le56 sequence number */
-#define DELETION 0u
-/* The oldest sequence number that a write can have. RocksDB gives 0 to entries on the last level,
- * which may include the same key, and aborts if it meets two with 0. */
-#define OLDEST 1u
+#define LZ4_COMPRESSED 4u
 #define CORRECTED_MAX (64u * 1024)
-#define RESTARTS 8u       /* one restart point at offset 0, and the count */
-#define ENTRY_LENGTHS 11u /* the lengths of the shared prefix, key and value */
+#define EMPTY_BLOCK_MIN 26u /* the smallest size that fill_with_empty_block() can reach */
 
 static void put_le32(uint8_t *out, uint32_t value)
 {
@@ -77,23 +72,29 @@ static bool read_footer(int fd, struct quo_table_block *ret)
            read_varint(handles, &at, &ret->offset) && read_varint(handles, &at, &ret->size);
 }
 
-/* Fills the block with one deletion, padded by a value of zeros. Returns false if it does not
- * fit. */
-static bool fill_with_one_deletion(uint8_t *block, size_t size, struct quo_slice key)
+/* Turns `size` zeros into a block without entries. Any entry might be out of order, because
+ * versions of one key can lie on both sides of the block.
+ *
+ * Such a block has only restart points, all 0, and their count, so its size is a multiple of 4.
+ * (With a count of 0, RocksDB crashes.) To fill any size it is stored as LZ4: one or two zeros, a
+ * match that repeats them up to such a multiple, and then the rest as it is. */
+static void fill_with_empty_block(uint8_t *block, size_t size)
 {
-    size_t used = ENTRY_LENGTHS + key.len + INTERNAL_KEY_TAIL + RESTARTS;
-    uint8_t *out = block + 1; /* nothing is shared with a key before */
+    /* Each 255 bytes of the rest cost one more for its length, which skips every 256th size. */
+    const size_t first = (size - EMPTY_BLOCK_MIN) % 256 == 255 ? 2 : 1;
+    const size_t beyond = size - EMPTY_BLOCK_MIN - (first - 1);
+    const size_t rest = 15 + beyond - beyond / 256;
+    const size_t match = 4 + (4 - (first + rest) % 4) % 4;
+    const size_t raw = first + match + rest;
+    uint8_t *out = put_varint(block, (uint32_t)raw);
 
-    if (size < used)
-        return false;
-    memset(block, 0, size);
-    out = put_varint(out, (uint32_t)(key.len + INTERNAL_KEY_TAIL));
-    out = put_varint(out, (uint32_t)(size - used));
-    memcpy(out, key.data, key.len);
-    out[key.len] = DELETION;
-    out[key.len + 1] = OLDEST;
-    put_le32(block + size - 4, 1);
-    return true;
+    out[0] = (uint8_t)(first << 4 | (match - 4));
+    out += 1 + first;
+    out[0] = 1; /* The match begins one byte back. */
+    out[2] = 15 << 4;
+    memset(out + 3, 255, beyond / 256);
+    out[3 + beyond / 256] = (uint8_t)(beyond % 256);
+    put_le32(block + size - 4, (uint32_t)(raw / 4 - 1));
 }
 
 /* RocksDB mixes in the compression byte after the block separately. */
@@ -147,9 +148,10 @@ static bool is_block_intact_on_disk(int fd, const struct quo_table_block *block)
 }
 
 /* Adds the trailer, for which `bytes` has room. Returns false with errno. */
-static bool write_block_with_trailer(int fd, const struct quo_table_block *block, uint8_t *bytes)
+static bool write_block_with_trailer(int fd, const struct quo_table_block *block, uint8_t *bytes,
+                                     uint8_t compression)
 {
-    bytes[block->size] = NOT_COMPRESSED;
+    bytes[block->size] = compression;
     put_le32(bytes + block->size + 1, checksum_of(bytes, block->size));
     return pwrite(fd, bytes, block->size + TRAILER, (off_t)block->offset) ==
                (ssize_t)(block->size + TRAILER) &&
@@ -280,7 +282,7 @@ static enum quo_status fix_bit_flip_or_zero_filter(int fd, const struct quo_tabl
     if (read_table_metadata(fd, &facts) &&
         is_block_within_offsets(block, facts.data_end, facts.filters_end)) {
         memset(bytes, 0, block->size);
-        return write_block_with_trailer(fd, block, bytes) ? QUO_OK : QUO_IO_ERROR;
+        return write_block_with_trailer(fd, block, bytes, NOT_COMPRESSED) ? QUO_OK : QUO_IO_ERROR;
     }
     bit = find_flipped_bit(bytes, block->size);
     if (bit == SIZE_MAX)
@@ -319,7 +321,7 @@ bool quo_table_block_is_data(int directory, const struct quo_table_block *block)
 }
 
 static enum quo_status overwrite_damaged_block(int fd, const struct quo_table_block *block,
-                                               struct quo_slice key, const char **ret_why)
+                                               const char **ret_why)
 {
     uint8_t *bytes;
     struct quo_table_facts facts;
@@ -330,24 +332,22 @@ static enum quo_status overwrite_damaged_block(int fd, const struct quo_table_bl
         return QUO_UNSUPPORTED;
     if (is_block_intact_on_disk(fd, block))
         return QUO_OK;
+    *ret_why = "the block is too small";
+    if (block->size < EMPTY_BLOCK_MIN)
+        return QUO_UNSUPPORTED;
     *ret_why = "out of memory";
-    bytes = malloc(block->size + TRAILER);
+    bytes = calloc(1, block->size + TRAILER);
     if (bytes == NULL)
         return QUO_IO_ERROR;
-    if (!fill_with_one_deletion(bytes, block->size, key)) {
-        free(bytes);
-        *ret_why = "the block is too small";
-        return QUO_UNSUPPORTED;
-    }
-    written = write_block_with_trailer(fd, block, bytes);
+    fill_with_empty_block(bytes, block->size);
+    written = write_block_with_trailer(fd, block, bytes, LZ4_COMPRESSED);
     free(bytes);
     *ret_why = strerror(errno);
     return written ? QUO_OK : QUO_IO_ERROR;
 }
 
-enum quo_status quo_table_block_replace_by_delete(int directory,
-                                                  const struct quo_table_block *block,
-                                                  struct quo_slice key, char *why, size_t why_size)
+enum quo_status quo_table_block_empty(int directory, const struct quo_table_block *block, char *why,
+                                      size_t why_size)
 {
     int fd = openat(directory, block->file, O_RDWR | O_CLOEXEC);
     enum quo_status status = QUO_IO_ERROR;
@@ -356,7 +356,7 @@ enum quo_status quo_table_block_replace_by_delete(int directory,
     if (fd < 0 && errno == ENOENT)
         return QUO_NOT_FOUND;
     if (fd >= 0) {
-        status = overwrite_damaged_block(fd, block, key, &reason);
+        status = overwrite_damaged_block(fd, block, &reason);
         close(fd);
     }
     if (status != QUO_OK)

@@ -1,12 +1,12 @@
 /* Takes a damaged data block out of a table file of RocksDB, so that the rest of the file can be
- * read and compacted again: it is replaced by a block of the same size that holds one deletion.
+ * read and compacted again: it is replaced by an empty block of the same size.
  *
  * The block's entries are lost, including deletions, so older values of its keys may reappear. The
  * caller must know these keys, and must not trust the store about them.
  *
  * Source: RocksDB 7.8.3, table/format.cc (footer, checksums), table/meta_blocks.cc (properties) and
  * table/block_based/block_builder.cc (entries of varint32 shared, unshared and value length, key,
- * value; le32 restarts and their count).
+ * value; le32 restarts and their count); LZ4's description of its block format.
  *
  * Threads: any; the functions block on file I/O. No store may have the file open.
  */
@@ -48,12 +48,10 @@ bool quo_table_block_is_data(int directory, const struct quo_table_block *block)
  * QUO_UNSUPPORTED if it cannot be corrected, or QUO_IO_ERROR. */
 enum quo_status quo_table_block_try_repair(int directory, const struct quo_table_block *block);
 
-/* Replaces the block by a deletion of `key`, which must be at or above all keys before the block,
- * and below all keys after it. Returns QUO_OK if the new block is on disk or the old one is sound
- * after all; QUO_NOT_FOUND if the file is gone; QUO_UNSUPPORTED if this is not a data block or is
- * too small; or QUO_IO_ERROR. The last two come with a sentence in `why`. */
-enum quo_status quo_table_block_replace_by_delete(int directory,
-                                                  const struct quo_table_block *block,
-                                                  struct quo_slice key, char *why, size_t why_size);
+/* Replaces the block by an empty one. Returns QUO_OK if the new block is on disk or the old one is
+ * sound after all; QUO_NOT_FOUND if the file is gone; QUO_UNSUPPORTED if this is not a data block
+ * or is too small; or QUO_IO_ERROR. The last two come with a sentence in `why`. */
+enum quo_status quo_table_block_empty(int directory, const struct quo_table_block *block, char *why,
+                                      size_t why_size);
 
 #endif
