@@ -68,10 +68,12 @@ static void mark_partitions_equal(struct quo_server *server, uint64_t replica, u
 
 /* Asking */
 
+/* The smaller id asks. But a node that has just started cannot wait for its peers to connect to it,
+ * so after its own connection has come up each side asks once. */
 static bool should_ask_peer_for_sums(const struct quo_server *server,
                                      const struct quo_exchange_peer *peer)
 {
-    return peer->up && peer->replica > server->replica;
+    return peer->up && (peer->replica > server->replica || peer->sums_us == 0);
 }
 
 static void compare_peer_sums(struct quo_server *server, struct quo_question *question,

@@ -54,6 +54,11 @@ TEST(a_node_that_has_missed_nothing_goes_through_only_a_few_partitions)
         node_open(&c.nodes[node]);
         cluster_run(&c, 10000);
         c.frames = 0;
+        /* The others connect to it later, because they pause between their attempts. */
+        for (uint32_t other = 0; other < NODES; other++)
+            if (other != node)
+                link_set(&c, node, other, true);
+        cluster_run(&c, 500000);
         links_set(&c, true);
         cluster_run(&c, 1000000);
         assert_in_range(c.frames, 1, 4 * PARTITIONS);
