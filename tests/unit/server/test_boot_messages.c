@@ -88,6 +88,38 @@ TEST(a_restarted_node_waits_for_the_answers_of_reachable_peers)
     assert_int_equal(add_to_counter(), QUO_BUSY);
 }
 
+TEST(a_peer_that_connects_late_gets_as_much_time_to_answer_but_only_once)
+{
+    boot_node();
+    boot_node();
+    pass_us(200 * MS);
+    set_link(THIRD, true);
+    pass_us(200 * MS);
+    set_link(THIRD, false);
+    set_link(THIRD, true);
+    pass_us(QUO_BOOT_ASK_MS * MS - 200 * MS - 1);
+    assert_true(voting_status().asks);
+    pass_us(1);
+    assert_false(voting_status().asks);
+}
+
+TEST(later_numbers_of_busy_peers_cost_one_commit_a_second_together)
+{
+    boot_node();
+    assert_int_equal(announce_boot(SECOND, 1, 7), QUO_OK);
+    assert_int_equal(announce_boot(THIRD, 1, 8), QUO_OK);
+    const uint64_t commits = STAT(&h, commits);
+    for (uint64_t number = 2; number <= 30; number++) {
+        assert_int_equal(announce_boot(SECOND, number, 7), QUO_OK);
+        assert_int_equal(announce_boot(THIRD, number, 8), QUO_OK);
+        pass_us(100 * MS);
+    }
+    assert_in_range(STAT(&h, commits) - commits, 2, 4);
+    pass_us(1000 * MS);
+    boot_node();
+    assert_int_equal(announce_boot(THIRD, 29, 8), QUO_NACK);
+}
+
 TEST(earlier_boots_are_settled_only_when_all_peers_have_answered)
 {
     static const struct {
