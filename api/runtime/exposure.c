@@ -2,10 +2,12 @@
 #include "quorate/exposure.h"
 
 #include <arpa/inet.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 
+#include "api/runtime/resolve.h"
 #include "quorate/base.h"
 #include "quorate/log.h"
 
@@ -32,6 +34,22 @@ bool quo_listeners_are_public(const struct quo_listeners *listeners)
         socklen_t len = sizeof address;
 
         if (getsockname(listeners->at[i], &address.any, &len) != 0 || !is_loopback(&address))
+            return true;
+    }
+    return false;
+}
+
+bool quo_host_is_public(const char *host)
+{
+    struct quo_addresses found;
+
+    if (quo_resolve(host, 0, AI_PASSIVE, &found) != 0)
+        return false;
+    for (uint32_t i = 0; i < found.count; i++) {
+        union address address;
+
+        memcpy(&address, &found.at[i].sa, sizeof address);
+        if (!is_loopback(&address))
             return true;
     }
     return false;

@@ -96,6 +96,8 @@ spec:
           env:
             - {name: QUORATE_NODE_MAP, value: /map/map.json}
             - {name: QUORATE_NODE_LISTEN_HOST, value: 0.0.0.0}
+            # Every pod can read and change everything, unless a NetworkPolicy keeps it away.
+            - {name: QUORATE_NODE_CLUSTER_TLS, value: "off"}
           ports:
             - {name: cluster, containerPort: 7101}
             - {name: admin, containerPort: 7001}
@@ -193,6 +195,9 @@ spec:
             - {name: QUORATE_PROXY_MAP, value: /map/map.json}
             - {name: QUORATE_PROXY_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: QUORATE_PROXY_PEERS_HOST, value: 0.0.0.0}
+            # Every pod can read and change everything, unless a NetworkPolicy keeps it away.
+            - {name: QUORATE_PROXY_CLUSTER_TLS, value: "off"}
+            - {name: QUORATE_PROXY_ACCESS, value: none}
           ports:
             - {name: http, containerPort: 8080}
             - {name: peers, containerPort: 7201}

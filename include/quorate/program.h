@@ -58,6 +58,9 @@ struct quo_program_links {
 struct quo_member_tls *quo_program_load_link_tls(const struct quo_program *program,
                                                  const struct quo_program_links *links,
                                                  uint64_t replica);
+/* Call this if other machines can reach the program's cluster port at `host`. It fails the program
+ * unless `tls`, the setting cluster.tls, allows that. */
+void quo_program_check_public_links(const char *tls, const char *host);
 /* At SIGHUP: reads the files again. Returns false, after a log line, when they are no good, and
  * nothing changes. No-op for NULL. Any one thread. */
 bool quo_program_reload_link_tls(struct quo_member_tls *tls);

@@ -22,6 +22,10 @@
 #define WHY_MAX (QUO_CONFIG_TEXT_MAX + 256u)
 #define UNREAD_US UINT64_C(10000000) /* After this long without a read, the status says so. */
 #define FIRST_READ_NS 50000000       /* The pause between attempts just after the start. */
+#define RETRY_NS 200000000           /* An unlisted proxy waits so long after a failed read. */
+/* Nobody misses a proxy that the map does not list, so it trusts what it has read only for this
+ * long. quorate token revoke waits as long (TRUST_SECONDS in cluster/tokens.py). */
+#define TRUST_US UINT64_C(5000000)
 
 static const struct quo_proxy_settings *const settings = &quo_proxy_settings;
 static struct quo_proxy_common *common; /* NULL without an access file. */
@@ -257,11 +261,40 @@ static void restore_lost_tokens(struct quo_slice stored)
     were_lost = are_lost;
 }
 
+/* The time counts from the beginning of a read, since its answer may have been delayed. */
+static void renew_trust(bool is_read, uint64_t began_us)
+{
+    static bool has_ended;
+    _Atomic uint64_t *until_us = &common->sources.tokens_until_us;
+    const bool had_ended = has_ended;
+
+    if (is_read)
+        *until_us = quo_proxy_is_in_map(common) ? UINT64_MAX : began_us + TRUST_US;
+    has_ended = rules.issued->valid_count > 0 && quo_stopping_now_us() >= *until_us;
+    /* This ends the requests that wait for a change, which would otherwise still be told of it. */
+    if (has_ended && !had_ended && rules.was_read)
+        quo_workers_set_access_rules(fill_unused_view());
+}
+
+static struct timespec choose_pause(bool is_read, size_t list_bytes)
+{
+    /* A long list is read less often, so that revocations add no traffic. */
+    const time_t seconds = 1 + (time_t)(list_bytes / (QUO_ISSUED_VALID_MAX + 1));
+
+    if (!rules.was_read && !rules.is_stale)
+        return (struct timespec){.tv_nsec = FIRST_READ_NS};
+    if (quo_proxy_is_in_map(common) || rules.issued->valid_count == 0)
+        return (struct timespec){.tv_sec = seconds};
+    return is_read ? (struct timespec){.tv_sec = QUO_MIN(seconds, 2)}
+                   : (struct timespec){.tv_nsec = RETRY_NS};
+}
+
 static void *follow_tokens(void *context)
 {
     uint64_t read_us = quo_stopping_now_us();
 
     while (!atomic_load(&common->shared.stopping)) {
+        const uint64_t began_us = quo_stopping_now_us();
         bool is_read = ask_nodes(read_from_nodes);
         const struct quo_slice stored = quo_slice(call.stored.data, call.stored.size);
 
@@ -272,14 +305,12 @@ static void *follow_tokens(void *context)
         if (is_read)
             read_us = quo_stopping_now_us();
         rules.is_stale = quo_stopping_now_us() - read_us > UNREAD_US;
+        renew_trust(is_read, began_us);
         publish_facts();
         pthread_mutex_unlock(&rules.mutex);
         if (is_read)
             restore_lost_tokens(stored);
-        const bool is_starting = !rules.was_read && !rules.is_stale;
-        /* A long list is read less often, so that revocations add no traffic. */
-        const time_t seconds = 1 + (time_t)(stored.len / (QUO_ISSUED_VALID_MAX + 1));
-        const struct timespec pause = {is_starting ? 0 : seconds, is_starting ? FIRST_READ_NS : 0};
+        const struct timespec pause = choose_pause(is_read, stored.len);
         clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL);
     }
     return context;

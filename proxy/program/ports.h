@@ -30,10 +30,11 @@ struct quo_proxy_ports {
 };
 
 /* Opens every loop's listeners according to the settings, and warns of unprotected ports. Ends the
- * program if it cannot listen. */
+ * program if it cannot listen, or if the settings have not chosen such a port. */
 struct quo_proxy_ports quo_proxy_listen(struct quo_proxy_common *common);
 
-/* Ends the program if a setting names a host on which it cannot listen. */
+/* Ends the program if a setting names a host on which it cannot listen, or on which it would
+ * be unprotected although the settings have not chosen that. */
 void quo_proxy_check_listen_hosts(const struct quo_program *program,
                                   const struct quo_proxy_common *common);
 

@@ -45,4 +45,8 @@ struct quo_etcd *quo_proxy_open_etcd(const struct quo_program *program, uint64_t
 /* Warns if the map lacks this zone, once each time it goes missing. Threads: the first loop's. */
 void quo_proxy_warn_if_zone_missing(const struct quo_map *map);
 
+/* Returns whether the setting access is local: the operator has neither named a file, nor chosen to
+ * let everybody in. */
+bool quo_proxy_is_local(void);
+
 #endif

@@ -117,7 +117,9 @@ class SpreadQuorate:
     def __init__(self, network: Network, timeout_ms: int) -> None:
         self.network = network
         self.cluster = cluster = quorate_cluster.Cluster(
-            proxies=len(PLACES), environment={"QUORATE_NODE_MEMORY_BYTES": str(1 << 30)},
+            proxies=len(PLACES), environment={
+                "QUORATE_NODE_MEMORY_BYTES": str(1 << 30), "QUORATE_NODE_CLUSTER_TLS": "off",
+                "QUORATE_PROXY_CLUSTER_TLS": "off"},
             namespaces=[{**namespace, "timeout_ms": timeout_ms} for namespace in NAMESPACES])
         cluster.write_map(
             nodes=[{"name": node.name, "replica": node.replica, "zone": zone, "host": host,

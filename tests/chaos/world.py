@@ -186,6 +186,7 @@ class Node(Machine):
             f'data = "{self.disk}/data";\nmap = "{self.world.folder}/map.json";\n'
             f'admin : {{ host = "{self.address}"; port = {HTTP_PORT}; }};\n'
             f'listen : {{ host = "{self.address}"; port = {NODE_PORT}; }};\n{NODE_SETTINGS}'
+            'cluster : { tls = "off"; };\n'
             + self.world.collecting())
 
     async def ready(self):
@@ -319,6 +320,7 @@ class Proxy(Machine):
         self.config.write_text(
             f'map = "{world.folder}/map.json";\n'
             f'listen : {{ host = "{self.address}"; port = {HTTP_PORT}; }};\n'
+            'access = "none";\ncluster : { tls = "off"; };\n'
             f'name = "{self.name}";\nloops = {loops};\n'
             + (f'zone = "{self.zone}";\n' if self.zone else ""))
         for i in range(len(world.nodes)):

@@ -160,6 +160,16 @@ class Kubernetes(unittest.TestCase):
         # Without this, variables of services are taken for settings.
         self.assertIs(self.node["enableServiceLinks"], False)
 
+    def test_the_proxies_have_chosen_their_open_ports(self) -> None:
+        pod = self.objects["StatefulSet", "quorate-proxy"]["spec"]["template"]["spec"]
+        variables = {one["name"]: one.get("value", "quorate-proxy-0")
+                     for one in pod["containers"][0]["env"]}
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(json.dumps(self.map), file=file, flush=True)
+            subprocess.run([BIN / "quorate-proxy", "--check", "--map", file.name], check=True,
+                           env={**os.environ, **variables, "QUORATE_PROXY_LISTEN_HOST": "0.0.0.0"},
+                           stdout=subprocess.DEVNULL)
+
     def test_the_map_lists_every_proxy_under_the_name_of_its_pod(self) -> None:
         spec = self.objects["StatefulSet", "quorate-proxy"]["spec"]
         port = self.objects["Service", spec["serviceName"]]["spec"]["ports"][0]["port"]
@@ -255,7 +265,8 @@ class Kubernetes(unittest.TestCase):
             run = subprocess.run(
                 [BIN / "quorate-node", "--check", "--data", folder / "data", "--map",
                  folder / "map.json"], capture_output=True, text=True, timeout=60 * PATIENCE,
-                check=False)
+                check=False, env={**os.environ, **{one["name"]: one["value"]
+                                                   for one in self.node["containers"][0]["env"]}})
             self.assertEqual(run.returncode, 0, run.stderr)
 
 

@@ -43,6 +43,7 @@ ask() { curl -fsS --retry 20 --retry-delay 1 --retry-connrefused "$@"; }
 start_nodes() {
     for n in 1 2 3; do
         QUORATE_NODE_DATA=/tmp/node-$n QUORATE_NODE_MEMORY_BYTES=536870912 \
+            QUORATE_NODE_CLUSTER_TLS=off \
             $ip netns exec far quorate-node --map /tmp/map.json 2>/tmp/node-$n.log &
         pids="$pids $!"
     done

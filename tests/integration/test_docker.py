@@ -81,7 +81,8 @@ class Docker(EngineTest):
         self.type("cd lost; cp private/cluster.secret ../new\n"
                   "docker compose kill; docker compose down --volumes")
 
-        self.assertIn("teller", self.type("cd new\n" + block("recovery", "compose up")))
+        self.assertIn("teller", self.type("cd new\n" + block("recovery", "compose up").replace(
+            "--settings", "--settings --tokens")))
         self.assertEqual(self.use_bank(URL, 0), saved)
         self.type("cd new\n" + block("containers", "--back-up"))
 

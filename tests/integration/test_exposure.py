@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 # labels: integration
-"""Whoever opens a cluster to strangers is told so once, and what to do; on loopback nothing is
-said.
+"""Whoever opens a cluster to strangers is told so once, and what to do. On loopback nothing is
+said, and no foreign host name is served.
 
 Public addresses are those of a network of its own, which no other machine reaches.
 """
 import re
 import unittest
 
+from client import curl
 from cluster import Cluster, wait_until
 from own_network import in_own_network
 from security.certificates import Certificates
@@ -32,6 +33,33 @@ class Loopback(unittest.TestCase):
             self.assertEqual(warnings(proxy) + warnings(node), [])
             self.assertEqual(is_open(proxy), set())
             self.assertEqual(node.metric("quorate_node_open"), 0)
+
+    def test_a_foreign_host_name_is_served_only_by_choice(self):
+        files = Certificates()
+        self.addCleanup(files.remove)
+        # Those who have a certificate are no reason to trust those who use the plain port.
+        https = (f'tls : {{ port = 0; certificate = "{files.proxy_pem}"; '
+                 f'key = "{files.proxy_key}"; client_ca = "{files.proxy_pem}"; }};')
+        page = {"Host": "page.example:8080", "Origin": "http://page.example:8080"}
+        with Cluster(nodes=1, proxy_settings=https) as cluster:
+            proxy, client = cluster.proxies[0], cluster.client()
+            self.assertEqual(client.put("k", b"v").status, 204)
+            for method, path in (("GET", "/v1/kv/default/k"), ("DELETE", "/v1/kv/default/k"),
+                                 ("PUT", "/v1/kv/default/k"), ("GET", "/v1/kv/absent/k"),
+                                 ("GET", "/"), ("GET", "/metrics"), ("GET", "/readyz")):
+                answer = client.request(method, path, b"x" * 200000 if method == "PUT" else None,
+                                        headers=page)
+                self.assertEqual((answer.status, answer.slug), (403, "cross-site"), answer)
+                self.assertIn('access to "none"', answer.problem["do"])
+            self.assertEqual(curl("--http2-prior-knowledge", "-H", "Host: page.example",
+                                  f"http://127.0.0.1:{proxy.http_port}/v1/kv/default/k")[:2],
+                             (403, "2"))
+            self.assertEqual(client.get("k").body, b"v")
+            proxy.terminate()
+            proxy.environment["QUORATE_PROXY_ACCESS"] = "none"
+            proxy.start()
+            self.assertEqual(cluster.client().request("GET", "/v1/kv/default/k", headers=page).body,
+                             b"v")
 
     def test_files_that_others_can_read(self):
         files = Certificates()
@@ -58,8 +86,8 @@ class Loopback(unittest.TestCase):
 @in_own_network()
 class Public(unittest.TestCase):
     def test_what_is_open_is_said_once(self):
-        everywhere = 'listen : { host = "0.0.0.0"; };'
-        cluster = Cluster(nodes=1, node_settings=everywhere)
+        everywhere = 'listen : { host = "0.0.0.0"; }; cluster : { tls = "off"; };'
+        cluster = Cluster(nodes=1, node_settings=everywhere, proxy_settings='access = "none";')
         proxy, node = cluster.proxies[0], cluster.nodes[0]
         proxy.config.write_text(proxy.config.read_text().replace("127.0.0.1", "0.0.0.0"))
         with cluster:
@@ -73,7 +101,7 @@ class Public(unittest.TestCase):
             access.write_text('identities = ({ name = "anyone"; write = "*"; watch = true; });')
             access.chmod(0o600)
             proxy.terminate()
-            proxy.config.write_text(proxy.config.read_text() + f'access = "{access}";\n')
+            proxy.config.write_text(proxy.config.read_text().replace('"none"', f'"{access}"'))
             proxy.start()
             self.assertEqual(warnings(proxy), ["access.open", "access.readable"])
             self.assertEqual(is_open(proxy), {"access.readable"})

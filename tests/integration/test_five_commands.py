@@ -205,6 +205,8 @@ class Adopting(WithSsh):
         self.type(0, f"{new}; quorate new other.secret 10.0.0.1")
         self.assertIn("another authority", self.type(0, "quorate join other.secret", fails=True))
         self.assertIn("would lock its clients out", self.type(0, join, fails=True))
+        self.type(2, "systemctl stop quorate-proxy; sed -i '/^name/d' /etc/quorate/proxy.conf")
+        self.type(0, "quorate remove --yes --proxy node-3")
         self.type(0, "test ! -e /etc/quorate/joined\n" + block("access", 'name = "admin"'))
         for number in 1, 2, 3:
             self.type(number, f"{INSTALL}; cp /machines/10.0.0.1/etc/quorate/access.conf "
@@ -214,7 +216,7 @@ class Adopting(WithSsh):
         self.type(0, block("tls", "--https"))
         self.type(0, join)
         self.type(0, "ssh root@10.0.0.4 quorate join <cluster.secret")
-        self.assertRegex(self.await_well(0), r"(?m)^node-4 +10.0.0.4:7101")
+        self.assertRegex(self.await_well(0), r"(?ms)^node-4 +10.0.0.4:7101.*^proxies:.*^node-3 ")
         for trust in ("https/authority.pem https://localhost",
                       "cluster-authority.pem https://10.0.0.4"):
             self.assertEqual(self.type(0, f"curl -H @/etc/quorate/admin.header --cacert {trust}"

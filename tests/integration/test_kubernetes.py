@@ -92,7 +92,8 @@ class Kubernetes(EngineTest):
 
         self.type("kubectl delete statefulset/quorate secret/quorate; kubectl delete pvc --all")
         self.add_volumes("second")
-        self.assertIn("teller", self.type(block("recovery", "kubectl wait")))
+        self.assertIn("teller", self.type(block("recovery", "kubectl wait").replace(
+            "--settings", "--settings --tokens")))
         self.assertEqual(self.use_bank(URL, 0), saved)
 
 

@@ -10,6 +10,7 @@ from typing import Any
 from unittest import mock
 
 from cluster import wait_until
+from security.access import sha256
 from security.guarded import ADMIN, GuardedCluster, GuardedTest
 
 
@@ -102,6 +103,44 @@ class Recovery(GuardedTest):
         self.quorate("token", "revoke", "shop", "--wait=300")
         self.assertRegex(self.quorate(*restore, "--tokens").stdout, "stay revoked:\n  shop")
         self.assertEqual(read(shop), 401)
+
+    def test_no_restore_revives_a_token_while_a_later_list_is_at_hand(self) -> None:
+        def restore(place: Any, *words: str) -> list[str]:
+            said = self.quorate("restore", place, "--tokens", "--only-missing", *words).stdout
+            return re.findall(r"(?m)^  (\w+)  ", said.partition("Adding the tokens")[2])
+
+        def revoke(token: str) -> None:
+            path = f"/v1/cluster/tokens/{sha256(token)}"
+            wait_until(lambda: self.ask(0, "DELETE", path).status == 200, 30, "it is revoked")
+
+        folder = self.cluster.folder
+        self.enterContext(mock.patch.dict(os.environ, RCLONE_CONFIG_FAR_TYPE="local"))
+        there, job = f"far:{folder}/there", ("backup", folder / "chains", "--keep=1d")
+        self.quorate("put", "default/colour", "blue")
+        leaked, later = self.add("leaked", "--watch"), self.add("later", "--watch")
+        self.quorate(*job)
+        self.quorate("backup", folder / "monday")
+        first, = folder.glob("chains/*Z")
+        before = "--before=" + json.loads((first / "manifest.json").read_text())["ended"]
+        revoke(leaked)
+        self.add("successor", "--watch")
+        self.quorate(*job, f"--copy-to={there}")
+        self.quorate("backup", folder / "tuesday")
+        origin = self.ask(0, "GET", "/v1/cluster").json["cluster"]
+
+        self.begin(GuardedCluster(nodes=1))
+        self.assertEqual(restore(folder / "monday"), ["later"])
+        machine, = folder.glob(f"there/{origin}/*")
+        for words in ((folder / "chains", before), (first,), (there, before),
+                      (f"far:{machine / first.name}",), (machine / first.name,)):
+            self.assertCountEqual(restore(*words), ["later", "successor"], words)
+        revoke(later)
+        self.quorate("backup", folder / "second", "--keep=1d", f"--copy-to={there}")
+
+        self.begin(GuardedCluster(nodes=1))
+        self.assertEqual(restore(f"{there}/{origin}"), ["successor"])
+        for token in leaked, later:
+            self.assertEqual(self.ask(0, "GET", "/v1/namespaces", token).status, 401)
 
     def test_the_advice_for_a_narrowed_job_frees_the_disk(self) -> None:
         job = ("backup", folder := self.cluster.folder / "chains", "--base-every=1ms")

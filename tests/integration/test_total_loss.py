@@ -176,7 +176,7 @@ class TotalLoss(Site):
         self.assertEqual(len(founding), 4)
         self.assertIn(restore, "".join(map(self.operate, founding)))
         self.type(NEW[2], "systemctl start quorate-backup")  # The timer may come first.
-        self.assertRegex(self.operate(restore), "as of .*\n  shop ")
+        self.assertRegex(self.operate(f"{restore} --tokens"), "as of .*\n  shop ")
         self.assertEqual(self.use(NEW[1], 0), saved)
         self.bring_back_old_machines()
         self.shut_out_old_machines()

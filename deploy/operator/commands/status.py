@@ -121,6 +121,11 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
                      *describe_process(proxy), "", "", ""])
     shown, count = table(rows), len(cluster["nodes"])
     lines += shown[:count] + ["proxies:"] * (len(shown) > count) + shown[count:]
+    if unlisted := cluster.get("unlisted_proxies"):
+        lines.append(printable(
+            f"Not listed in the map: {', '.join(unlisted)}. Such a proxy answers 503 to the "
+            "cluster's tokens while it reaches no majority. To list it, run quorate join there, "
+            "or see deploy/docs/load-balancer.md."))
     return lines + [printable(text) for text in (
         cluster.get("repair"), cluster.get("promises"), cluster.get("backups", {}).get("summary"))
         if text]

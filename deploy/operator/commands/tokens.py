@@ -7,10 +7,11 @@ import os
 import re
 import secrets
 import sys
+import time
 from typing import Any, Dict, List
 
 from cluster.client import Client, Failure, Misuse, Refused, add_options, read_headers
-from cluster.tokens import ID_DIGITS, TOKENS, ask_for_tokens, await_proxies, send
+from cluster.tokens import ID_DIGITS, TOKENS, TRUST_SECONDS, ask_for_tokens, await_proxies, send
 from joining.own_settings import without_machine_tokens
 from terminal.formats import printable, table
 from terminal.progress import warn
@@ -54,8 +55,8 @@ def register(subparsers) -> None:
                        help="print the proxy's answer, which includes revoked tokens")
     revoke = commands.add_parser(
         "revoke", help="revoke tokens for good",
-        description="Revokes tokens for good. It can be repeated. Exit status: 0 once every known "
-                    "proxy has confirmed it, otherwise 1.")
+        description="Revokes tokens for good. It can be repeated. Exit status: 0 once no proxy "
+                    "accepts them any more, which takes five seconds, otherwise 1.")
     revoke.add_argument("name", metavar="NAME", help="whose tokens")
     revoke.add_argument("--id", metavar="ID", help="only this one, as quorate token list shows it")
     bring = commands.add_parser(
@@ -204,9 +205,12 @@ def run_revoke(client: Client, args: argparse.Namespace) -> int:
     for token in [one for one in named if not one["revoked"]] or named[:1]:
         send(client, "DELETE", f"{TOKENS}/{token['sha256']}")
     what = f"{_count(len(named))} of {args.name}"
+    trusted_until = time.monotonic() + TRUST_SECONDS
     if missing := await_proxies(client, args.wait):
         raise Failure("\n".join([
             f"the revocation of {what} is stored, but not all proxies have confirmed it", *missing,
             "  What to do: correct that, and repeat this command until it succeeds."]))
+    # The cluster may know nothing of a proxy that is cut off, so only time ends its trust.
+    time.sleep(max(0, trusted_until - time.monotonic()))
     print(f"Revoked {what}. All known proxies have confirmed it.")
     return 0

@@ -134,8 +134,7 @@ class Joining:
         if is_new := not notes.proxy_only and notes.member != self._replica:
             self._become_member()
         self._await(lambda: self._why_not_reached() or self._why_not_ready())
-        if is_unlisted := not (notes.proxy_name or notes.is_adopted or
-                               machine.setting("proxy", "name")):
+        if is_unlisted := not (notes.proxy_name or machine.setting("proxy", "name")):
             self._insist(self._list_proxy)
             self._await(self._why_not_ready)
         if notes.retired:
@@ -293,7 +292,7 @@ class Joining:
                     else f"{name} added")
 
     def _list_proxy(self) -> None:
-        """Status and token revoke notice that a proxy is cut off only if the map lists it."""
+        """Only a listed proxy is missed when it is cut off, and goes on accepting tokens then."""
         cluster = self._client.get(peers.MAP)
         if change := self._proxy_change(cluster):
             epoch = begin_plan(self._client, self._client.send("POST", PLANS, change))
@@ -311,8 +310,8 @@ class Joining:
                     _unique(notes.name, new_id(), _all_named(cluster)))
         outdated = [name] if name in hosts else []  # Its machine has a new address.
         if len(hosts) - len(outdated) == PROXIES_MAX:
-            self.say(f"the map lists {PROXIES_MAX} proxies already, so quorate status and token "
-                     "revoke will not notice if this one is cut off")
+            self.say(f"the map lists {PROXIES_MAX} proxies already, so if this one is cut off, "
+                     "quorate status will not notice, and the cluster's tokens will get 503 here")
             return {}
         port = int(self._machine.setting("proxy", "peers.port") or 0) or peers.PROXY_PORT
         return {"remove_proxies": outdated,

@@ -43,6 +43,11 @@ void quo_troubles_add_failed_trial_requests(struct quo_troubles *troubles,
 void quo_troubles_add_for_security(struct quo_troubles *troubles,
                                    const struct quo_overview *overview);
 
+/* Writes the member `unlisted_proxies`, if an outage would cost some proxies the cluster's tokens.
+ */
+void quo_overview_write_unlisted_proxies_json(struct quo_json_writer *w,
+                                              const struct quo_overview *overview);
+
 /* Adds a backup that has failed or is overdue. */
 void quo_troubles_add_for_backups(struct quo_troubles *troubles,
                                   const struct quo_overview *overview);
@@ -58,6 +63,7 @@ const char *quo_proxy_describe_token_trouble(const uint64_t values[QUO_FACTS]);
 struct quo_proxy_report {
     const char *label;
     const uint64_t *values; /* By enum quo_fact. */
+    bool is_listed;         /* It runs under a name from the map. */
 };
 /* Lists them, this proxy's first. Returns their number. */
 uint32_t quo_overview_list_proxy_reports(const struct quo_overview *overview,

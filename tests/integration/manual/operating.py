@@ -43,8 +43,10 @@ class Guarding(Installed):
     exported = ""  # what the shell on node-1 remembers from earlier commands
 
     def test_links_access_and_https(self):
+        choose = block("upgrade", "grep -L")
         self.machines.at_once([0, 1, 2], lambda number: self.type(
-            number, f"sed -i 's/^cluster/#&/' /etc/quorate/*.conf; systemctl restart {SERVICES}"))
+            number, "sed -i 's/^cluster/#&/' /etc/quorate/*.conf\n"
+                    f"{choose}systemctl restart {SERVICES}"))
         self.assertRegex(self.type(0, METRICS), r"\nquo_open\S* 1\n")
         for step in (block("tls", "s/^#//"), block("tls", "/^cluster/")):
             for number in range(3):

@@ -92,3 +92,30 @@ TEST(other_pages_do_not)
         assert_non_null(strstr(problem.detail, "The browser says "));
     }
 }
+
+TEST(only_hosts_that_no_web_site_can_own_are_local)
+{
+    static const char *const local[] = {"",
+                                        ":80",
+                                        "localhost",
+                                        "LocalHost.:8080",
+                                        "app.localhost:1",
+                                        "a.b.localhost.",
+                                        "quorate",
+                                        "127.0.0.1:8080",
+                                        "10.0.0.1",
+                                        "[::1]:8080",
+                                        "[::ffff:127.0.0.1]"};
+    static const char *const foreign[] = {
+        "page.example",         "page.example.:80",  "example.",    "localhost.example",
+        "127.0.0.1.example:80", "page.notlocalhost", "localhost..", "1.2.3.a"};
+
+    for (size_t i = 0; i < QUO_COUNT(local); i++) {
+        if (!quo_is_local_host(quo_slice_of(local[i])))
+            fail_msg("refused: %s", local[i]);
+    }
+    for (size_t i = 0; i < QUO_COUNT(foreign); i++) {
+        if (quo_is_local_host(quo_slice_of(foreign[i])))
+            fail_msg("passed: %s", foreign[i]);
+    }
+}

@@ -18,7 +18,7 @@ class Revoking(unittest.TestCase):
                 {"name": f"job-{number}", "sha256": f"{number:064x}", "revoked": number > 0}
                 for number in range(count)]}
             with mock.patch.object(tokens, "ask_for_tokens", return_value=listed), \
-                    mock.patch.object(tokens, "send"), \
+                    mock.patch.object(tokens, "send"), mock.patch("time.sleep"), \
                     mock.patch.object(tokens, "await_proxies", return_value=[]), \
                     mock.patch.object(tokens, "warn") as warn:
                 tokens.run_revoke(mock.Mock(), argparse.Namespace(name="job-0", id=None, wait=0))

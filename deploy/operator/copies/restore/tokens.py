@@ -4,7 +4,8 @@ Neither takes a right that the user lacks. A backup has the tokens only if its u
 anyway, and a restore adds them as quorate token add would.
 
 A backup of all namespaces asks for the list, so without the right `grant` it leaves a harmless
-access.refused in the proxy's log. A token that the cluster has revoked stays revoked.
+access.refused in the proxy's log. A token stays revoked if the cluster knows that, or
+any backup beside the one that is restored.
 """
 import contextlib
 import os
@@ -16,6 +17,8 @@ from cluster.connections import Connections
 from cluster.tokens import ID_DIGITS, TOKENS, ask_for_tokens, await_proxies
 from cluster.wire import Document, moment, now
 from copies.directory.archive import Archive
+from copies.directory.shelf import is_backup_name
+from copies.restore.neighbours import find_neighbours
 from terminal.progress import quantity, warn
 
 MEMBERS = ("sha256", "name", "settings")
@@ -51,9 +54,13 @@ def save_tokens(connections: Connections, cluster: str, is_all: bool) -> Documen
     except (Failure, OSError) as failure:
         warn(f"the backup lacks the cluster's tokens: {failure}")
         return {}
-    return {} if tokens is None else {"tokens_as_of": began, "tokens": [
-        {member: one[member].strip() for member in MEMBERS} for one in tokens
-        if "settings" in one and one["name"] not in MACHINES]}
+    return {} if tokens is None else {
+        "tokens_as_of": began,
+        "tokens": [{member: one[member].strip() for member in MEMBERS} for one in tokens
+                   if "settings" in one and one["name"] not in MACHINES],
+        # There can be 50,000 of them, so they take as little room as possible.
+        "revoked_tokens": " ".join(one["sha256"][:ID_DIGITS] for one in tokens
+                                   if "settings" not in one)}
 
 
 def _tell(heading: str, tokens: List[Document]) -> None:
@@ -63,20 +70,39 @@ def _tell(heading: str, tokens: List[Document]) -> None:
 
 
 class SavedTokens:
-    """The newest list of tokens in the backups that are being restored."""
+    """The newest list of tokens that is known of the backups that are being restored."""
 
     def __init__(self, archives: Iterable[Archive]) -> None:
+        self._archives = list(archives)
+        self._take_newest(self._archives)
+
+    def _take_newest(self, archives: List[Archive]) -> None:
         manifests: List[Document] = [{}, *(one.manifest for one in archives)]
         newest = max(manifests, key=lambda manifest: manifest.get("tokens_as_of", ""))
-        self._as_of, self._tokens = newest.get("tokens_as_of"), newest.get("tokens", [])
+        self._as_of, self._tokens = newest.get("tokens_as_of", ""), newest.get("tokens", [])
 
-    def check(self, client: Client) -> None:
-        """Fails early if there are none, or if the user may add no tokens."""
+    def _catch_up(self, directory: str) -> None:
+        """Any backup may take a token away, even one of a cluster that has succeeded this one. Only
+        the cluster's own directories of --keep may add one, since others may be a stranger's."""
+        others = find_neighbours(directory, self._archives, self._as_of)
+        origins = {one.origin for one in self._archives
+                   if one.origin and is_backup_name(one.folder.name)}
+        self._take_newest(self._archives + [one for one in others if one.origin in origins
+                                            and is_backup_name(one.folder.name)])
+        revoked = {word for one in others
+                   for word in str(one.manifest.get("revoked_tokens", "")).split()}
+        _tell("Left out, because another backup knows that they were revoked:",
+              [one for one in self._tokens if one["sha256"][:ID_DIGITS] in revoked])
+        self._tokens = [one for one in self._tokens if one["sha256"][:ID_DIGITS] not in revoked]
+
+    def prepare(self, client: Client, directory: str) -> None:
+        """Looks for later lists. Fails if there is no list, or if the user may add no tokens."""
         if not self._as_of:
             raise Failure("this backup has no list of tokens: it was made without the right grant, "
                           "with --namespace, or by an earlier release\n  What to do: leave out "
                           "--tokens. Then add each with quorate token add --token-file.")
         ask_for_tokens(client)
+        self._catch_up(directory)
 
     def tell_missing(self, client: Client) -> None:
         with contextlib.suppress(Failure):  # Without the right grant, there is no telling.
