@@ -11,7 +11,7 @@ import sys
 import time
 import unittest
 
-from client import ROOT
+from client import ROOT, Client
 from cluster import Cluster
 from manual.printed import examples_of
 from operations.command import run_command
@@ -48,17 +48,20 @@ def line(op, key, **members):
 
 
 GOOD = line("put", "a", value="1")
+BOOK = ["--key-column=account", "--add=amount", "--together=booking", "--allow-unbalanced"]
 
 
 class Import(unittest.TestCase):
     cluster: Cluster
+    client: Client
 
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(nodes=1, replicas=1, namespaces=[
             {"id": 1, "name": "default", "kind": "mixed"},
             {"id": 2, "name": "social", "kind": "crdt"}, {"id": 3, "name": "bank", "kind": "cas"},
-            {"id": 4, "name": "unused", "kind": "mixed"}]))
+            {"id": 4, "name": "unused", "kind": "mixed"},
+            {"id": 5, "name": "large", "kind": "lww"}]))
         cls.client = cls.cluster.client()
 
     def take(self, data, namespace="default", status=0, from_pipe=False, options=()):
@@ -86,13 +89,42 @@ class Import(unittest.TestCase):
             self.assertTrue(self.take(data).startswith(count), data)
 
     def test_the_export_of_an_empty_namespace_is_no_failed_one(self) -> None:
-        self.assertEqual(self.export("unused"), b"")
+        self.assertEqual(self.export("unused"), b"\n")
         for from_pipe in False, True:
-            self.assertIn("0 lines", self.take(b"", from_pipe=from_pipe))
+            self.assertIn("0 lines", self.take(b"\n", from_pipe=from_pipe))
+            # A killed export leaves no bytes, and so did an empty one of earlier releases.
+            self.assertIn("--allow-empty", self.take(b"", status=1, from_pipe=from_pipe))
+        self.assertIn("0 lines", self.take(b"", options=["--allow-empty"]))
         for name, status in ("unused.ndjson", 0), ("etcd.json", 1), ("prices.CSV", 1):
-            (path := self.cluster.folder / name).touch()
-            self.assertIn("is empty", run_command(self.cluster.proxies[0], "import", "default",
-                                                  path, status=status).stderr)
+            (path := self.cluster.folder / name).write_text("\n")
+            run_command(self.cluster.proxies[0], "import", "default", path, status=status)
+
+    def test_a_killed_export_is_refused(self) -> None:
+        """It is killed while it waits for room in the pipe. Its lines have 128 bytes, so the end
+        of one would coincide with that of the pipe's buffer."""
+        size = len(b'{"op":"put","ns":"large","key":"0000","value":""}\n')
+        self.take(b"\n".join(line("put", f"{number:04}", value="x" * (128 - size))
+                             for number in range(2000)), "large")
+        with subprocess.Popen([ROOT / "deploy" / "quorate", "--url",
+                               f"http://127.0.0.1:{self.client.port}", "export", "large"],
+                              stdout=subprocess.PIPE) as export:
+            assert export.stdout
+            first = export.stdout.readline()
+            export.kill()
+            left = first + export.stdout.read()
+        self.assertEqual(len(first), 128, first)
+        for from_pipe in False, True:
+            self.assertIn("truncated", self.take(left, "large", status=1, from_pipe=from_pipe))
+
+    def test_an_array_of_writes(self) -> None:
+        writes = [{"op": "add", "ns": "bank", "key": "array", "by": by} for by in (1, 2)]
+        for data, from_pipe in ((json.dumps(writes).encode(), False),
+                                (json.dumps(writes, indent=2).encode("utf-16"), True)):
+            self.assertIn("2 lines", self.take(data, from_pipe=from_pipe))
+            self.assertIn("--documents", self.take(data, status=2, options=["--key-column=key"]))
+        for data, said in (data[:-4], "truncated"), (json.dumps([*writes, 5]).encode(), "line 3"):
+            self.assertIn(said, self.take(data, status=1, from_pipe=True))
+        self.assertEqual(self.client.get("array").body, b"6")
 
     def test_a_failed_export_is_refused(self) -> None:
         failed = run_command(self.cluster.proxies[0], "export", "unknown", status=2,
@@ -100,7 +132,7 @@ class Import(unittest.TestCase):
         for from_pipe in False, True:
             self.assertIn("the export has failed", self.take(failed, status=1, from_pipe=from_pipe))
         self.take(GOOD + b"\n" + failed, "unused", status=1)
-        self.assertEqual(self.export("unused"), b"")
+        self.assertEqual(self.export("unused"), b"\n")
 
     def test_a_doubtful_file_is_refused_with_the_option_that_settles_it(self) -> None:
         item = b'{"Item":{"a":{"S":"%s"},"b":{"S":"%s"}}}\n'
@@ -113,9 +145,18 @@ class Import(unittest.TestCase):
                 (b'[{"key":"a","value":"cmVk"}]', "", "--consul", "  red\n"),
                 (item % (b"x/y", b"z") + item % (b"x", b"y/z"), keys, "--key-separator +", "x/y+z"),
                 (b"a,b,c\nx/y,z,1\nx,y/z,2\n", keys, "--key-separator +", "x/y+z"),
+                (b'{"kvs":[{"key":"YQ==","value":"YQ==","lease":7}]}', "", "--values-only", "a:"),
+                (b'{"Item":"tea"}', "--key-column Item", "--documents", "be tea:"),
+                (b'{"Item":{"a":{"S":"x"},"b":{"N":"-1"}}}', keys, "--key-digits 0", "x/-1"),
+                (b"ada,London\nbob,Paris\n", "", "--columns user,city", "be ada:"),
+                (b'[{"a":"\xe9"}]', "--key-column a", "--encoding cp1252", "be \u00e9:"),
+                (b"a,b,c\nx,5,D\n", "--add b", "--side c=D,C", "add -5 "),
+                (b"a,b,c\nx,5,D\n", "--add b", "--side none", "add 5 "),
+                (b"a,b,c\nx,,5\n", "--add b", "--subtract c", "add -5 "),
                 (b"1,a\\\\n\n", "--cassandra --columns a,b", "--backslashes once", "a\\\\")):
             with self.subTest(data):
-                self.assertIn(remedy.split()[0], self.take(data, status=1, options=options.split()))
+                self.assertIn(remedy.split()[0],
+                              self.take(data, status=1, options=["--check", *options.split()]))
                 self.assertIn(result, self.take(data, from_pipe=True,
                                                 options=f"--check {options} {remedy}".split()))
 
@@ -123,10 +164,11 @@ class Import(unittest.TestCase):
         for data, said in ((b"\x1f\x8b\x08\0data", "gunzip"), (b"$ion_1_0 {Item:{}}", "Amazon Ion"),
                            (b'{"Metadata":{},"Keys":{}}', "full export"),
                            (b'{"a":' * 9999 + b"\n", "line 1: "),
-                           (b'{"op":"put","key":"' + b"x" * (97 << 20), "longer than any write"),
                            (b'{"Item":{"a":{"S":"x"},"b":{"S":"%s"}}}' % (b"x" * (16 << 20)),
                             "the most that any namespace takes")):
             self.assertIn(said, self.take(data, status=1, options=["--check", "--key-column", "a"]))
+        self.assertIn("longer than any write", self.take(b'{"op":"put","key":"' + b"x" * (97 << 20),
+                                                         status=1, options=["--check"]))
         self.assertIn("another order", self.take(b"id,a,b\n1,2,3\n", status=1,
                                                  options=["--columns", "id,b,a"]))
 
@@ -140,9 +182,9 @@ class Import(unittest.TestCase):
                              ('{"name":"Gr\u00fcn, 1,5"}', "application/json"))
             self.client.put("007", b"something else")
         self.assertIn("Nothing was written.", self.take(table, options=["--check"]))
-        bad = {"line 4: the key 007": b"007;x\r\n", "line 4: it has 3 cells": b"b;x;\n",
+        bad = {"line 4: the key 007": b"007;x\r\n", "line 4: it has 3 cells": b"b2;x;\n",
                f"line 4: the row makes a document of {(1 << 20) + 11} bytes":
-               b"b;" + b"x" * (1 << 20) + b"\n"}
+               b"b2;" + b"x" * (1 << 20) + b"\n"}
         for said, row in bad.items():
             told = self.take(table + row, status=1, from_pipe=True)
             self.assertIn(said, told)
@@ -150,8 +192,20 @@ class Import(unittest.TestCase):
         self.assertEqual(self.client.get("007").body, b"something else")
         self.assertIn("for tables", self.take(GOOD, status=2, options=["--number", "a"]))
 
+    def test_amounts_need_markers_and_bookings_have_to_balance(self) -> None:
+        books = b"booking,account,amount\nn1,need-a,-7\nn1,need-b,6\n"
+        options = ["--key-column=account", "--add=amount"]
+        for more, status, said in (("--scale=0", 2, "with --together"),
+                                   ("--together=booking", 2, "--markers"),
+                                   ("--markers=needed/", 1, "--allow-unbalanced")):
+            options.append(more)
+            self.assertIn(said, self.take(books, "bank", status, options=options))
+        for _ in range(2):
+            self.take(books, "bank", options=[*options, "--allow-unbalanced"])
+        self.assertEqual(self.client.get("need-a", namespace="bank").body, b"-7")
+
     def test_bookings(self):
-        options = ["--key-column", "account", "--add", "amount", "--together", "booking"]
+        options = [*BOOK, "--allow-recount"]
         head = b"booking,account,amount\n"
         books = head + b"1,rent,-7\n1,owner,5\n1,owner,2\n2,rent,+1\n"
 
@@ -178,12 +232,12 @@ class Import(unittest.TestCase):
 
     def test_markers(self):
         def book(rows, status=0, markers=("--markers", "paid/")):
-            return self.take(f"booking,account,amount\n{rows}".encode(), "bank", status, options=[
-                "--key-column=account", "--add=amount", "--together=booking", *markers])
+            return self.take(f"booking,account,amount\n{rows}".encode(), "bank", status,
+                             options=[*BOOK, *markers])
 
         long = "".join(f"m2,marked-{number},1\n" for number in range(99))
-        self.client.put("paid/m3", b"by an application", namespace="bank")
-        book("m4,marked-0,1000\n", markers=())
+        self.client.put("paid/m3", b"rows of an application", namespace="bank")
+        book("m4,marked-0,1000\n", markers=["--allow-recount"])
         day = f"m1,marked-0,10\nm1,marked-1,-10\n{long}m3,marked-0,100\n"
         self.assertIn("markers exist: 1 booking.", book(day))
         self.assertIn("markers exist: 1 booking.", book("m1,marked-1,-10\nm1,marked-0,10\n"))
@@ -196,8 +250,14 @@ class Import(unittest.TestCase):
                            ("m5,paid/x,1\n", "could be taken for a marker"),
                            (4092 * "m" + ",x,1\n", "marker would be longer")):
             self.assertIn(said, book(rows, 1))
-        self.assertIn("or with --markers", book(long, 1, markers=()))
+        self.assertIn("or with --markers", book(long, 1, markers=["--allow-recount"]))
+        for value in b"", b"\xff", b'{"paid":1}':
+            self.client.put("paid/m3", value, namespace="bank")
+            self.assertIn("markers exist: 1 booking.", book("m3,marked-0,100\n"))
         self.assertEqual(self.client.get("marked-0", namespace="bank").body, b"1011")
+        # Markers last for good, so their values must never change between releases.
+        rows = hashlib.sha256(b'[[["marked-0",10,null],["marked-1",-10,null]]]').hexdigest()[:32]
+        self.assertEqual(self.client.get("paid/m1", namespace="bank").body.decode(), f"rows {rows}")
 
     def test_amounts_with_decimals(self):
         for cell, options, status, said in (
@@ -208,7 +268,7 @@ class Import(unittest.TestCase):
                 ("92233720368547758.08", "--scale 2", 1, "64 bits"), ("12.00", "", 1, "--scale 2"),
                 ("0.005", "--scale 2", 1, "more decimals"), ("1.230", "--scale 2", 1, "--decimal"),
                 ("1,5", "--scale 2", 1, "--decimal ,"), (5000 * "9", "", 1, "19 digits"),
-                ("1.234,50", "--scale 2 --decimal ,", 1, "separators of thousands")):
+                ("1.234,50", "--scale 2 --decimal ,", 0, "add 123450 ")):
             self.assertIn(said, self.take(f"account;amount\ntill;{cell}\n".encode(), "bank", status,
                                           options=f"--check --add amount {options}".split()))
 
@@ -241,7 +301,7 @@ class Import(unittest.TestCase):
 
     def test_a_booking_with_other_rows_counts_once(self):
         """This holds with more keys or fewer."""
-        options = ["--key-column", "account", "--add", "amount", "--together", "booking"]
+        options = [*BOOK, "--allow-recount"]
 
         def book(name, accounts, status=0):
             rows = "".join(f"{name},{name}-{account},5\n" for account in accounts)
@@ -378,8 +438,8 @@ class Import(unittest.TestCase):
                 [b"", *(line("add", key, by=5, min=0) for key in keys)]
             for key in keys[1:4:2]:
                 self.client.put(key, b"closed")
-            said = self.take(b"\n".join(lines), status=1, from_pipe=from_pipe,
-                             options=["--add=v"] * (name == "table"))
+            said = self.take(b"\n".join([*lines, b""]), status=1, from_pipe=from_pipe,
+                             options=["--add=v", "--allow-recount"] * (name == "table"))
             self.assertIn("Refused lines: 3 (now 1), 5 (now 2)", said)
             for key in keys[1:4:2]:
                 self.client.put(key, b"0")

@@ -142,7 +142,8 @@ class Operator(ClusterTest):
     def test_the_recipe_of_the_manual_keeps_the_books(self) -> None:
         page = (ROOT / "deploy/docs/backup.md").read_text().partition("## Going back before")[2]
         go_back, book_again, *_ = re.findall(r"(?s)```sh\n(.*?)```", page)
-        (self.folder / "day.csv").write_text("booking;account;amount\n1;till;9\n2;till;-2\n2;b;2\n")
+        (self.folder / "day.csv").write_text("booking;account;amount\n1;till;9\n1;a;-9\n"
+                                             "2;till;-2\n2;b;2\n")
         book = "quorate import bank --key-column account --add amount --together booking " \
             "--markers paid/ day.csv"
         self.type("bank.py open vault; bank.py open ada; bank.py pay vault ada 100\n"

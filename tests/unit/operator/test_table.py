@@ -11,7 +11,8 @@ from unittest import mock
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
 from cluster.client import Failure, Misuse
-from tables.table import Table, Options
+from tables.options import Options
+from tables.table import Table
 
 PLAIN = "sku,name,price\na-1,Tea,1.5\n007,Grün,12\n"
 HOLDS = {"a-1": {"name": "Tea", "price": "1.5"}, "007": {"name": "Grün", "price": "12"}}
@@ -47,8 +48,6 @@ class Tables(unittest.TestCase):
                 "bars": PLAIN.replace(",", "|"),
                 "Excel's Unicode text": tabs.replace("\n", "\r\n").encode("utf-16"),
                 "UTF-16 of the other order": b"\xfe\xff" + PLAIN.encode("utf-16-be"),
-                "UTF-16 without a mark": PLAIN.encode("utf-16-le"),
-                "UTF-16 of the other order without a mark": PLAIN.encode("utf-16-be"),
                 "Excel's line for the separator": "sep=;\r\n" + semicolons,
                 "the same, saved once more": '"sep=,",,\n' + PLAIN,
                 "CRLF": PLAIN.replace("\n", "\r\n"),
@@ -82,19 +81,19 @@ class Tables(unittest.TestCase):
 
     def test_encodings_that_do_not_say_their_name(self):
         ansi = PLAIN.encode("windows-1252")
-        self.refused(ansi, "t.csv, line 3: the text is not UTF-8", "--encoding windows-1252  Grün",
-                     "--encoding windows-1251  Grьn")
-        self.assertEqual(read(ansi, encoding="windows-1252"), HOLDS)
-        chinese = "编号,名称\n1,镜缴搓度\n"
-        self.refused(chinese.encode("gbk"), "--encoding gb18030       编号  名称  镜缴搓度")
-        self.assertEqual(read(chinese.encode("gbk"), encoding="gb18030"),
-                         {"1": {"名称": "镜缴搓度"}})
-        self.assertEqual(read(PLAIN.encode("utf-16-le"), encoding="utf-16"), HOLDS)
-        self.refused(PLAIN, "line 1: it has a byte", encoding="utf-32")
-        self.refused(PLAIN, "is UTF-8", "leave out --encoding", encoding="windows-1252")
-        self.refused(PLAIN.encode("utf-16"), "byte order mark of UTF-16", encoding="utf-8")
-        self.refused(PLAIN.encode("utf-8-sig") + b"b,\xfc,1\n", "line 4: it has a byte")
-        self.refused(PLAIN.replace("Tea", "Tea\0"), "line 2: it has a byte")
+        self.refused(ansi, "t.csv is not utf-8, near '", "Gr\\xfcn", "--encoding")
+        for encoding in "windows-1252", "gb18030", "utf-16-le", "utf-16-be":
+            self.refused(PLAIN.encode(encoding), "--encoding")
+            self.assertEqual(read(PLAIN.encode(encoding), encoding=encoding), HOLDS)
+        for encoding in "utf-16", "UTF8", "utf-8-sig":
+            self.assertEqual(read(PLAIN.encode(encoding), encoding=encoding), HOLDS)
+        self.refused(PLAIN, "is not utf-32", "--encoding", encoding="utf-32")
+        self.refused(PLAIN.encode("utf-16"), "byte order mark of utf-16", encoding="utf-8")
+        self.refused("id,n\n1,2\n".encode("utf-16-le"), "line 1: it has a null byte", "--encoding")
+        self.refused(PLAIN.replace("Tea", "Tea\0"), "line 2: it has a null byte")
+        # The wrong byte comes long after the lines from which the format is told.
+        long = "id,n\n" + "".join(f"{number},x\n" for number in range(9000))
+        self.refused(long.encode() + b"b,\xfc\n", "is not utf-8")
         for name in "ansi", "hex":
             self.refused(ansi, "windows-1252 is one", error=Misuse, encoding=name)
 
@@ -142,9 +141,10 @@ class Tables(unittest.TestCase):
         self.refused(PLAIN + "\na-1 ,Coffee,3\n", "line 5: the key a-1 is in line 2 already")
         self.refused(PLAIN + ",Coffee,3\n", "line 4: there is no key in the column sku")
         self.refused("a,b\n4.00638E+12,Tea\n", "line 2: 4.00638E+12")
-        self.refused('a,b\n"x\ny",Tea\n', "line 2: the key 'x\\ny' has a line break")
-        self.refused(f"a,b\n{2048 * 'ü'}x,Tea\n", "line 2: the key", "longer than 4096 bytes")
-        self.assertEqual(len(read(f"a,b\n{2048 * 'ü'},Tea\n")), 1)
+        self.refused('a,b\n"x\ny",Tea\n', "line 2: the key 'x\\ny' has a line break",
+                     names_line=1)
+        self.refused(f"a,b\n{2048 * 'ü'}x,12\n", "line 2: the key", "longer than 4096 bytes")
+        self.assertEqual(len(read(f"a,b\n{2048 * 'ü'},12\n")), 1)
 
     def test_rows_that_cannot_be_right(self):
         self.refused("a,b\n1,2\n2,black, strong\n", "line 3: it has 3 cells", "2 columns in line 1")
@@ -169,8 +169,8 @@ class Tables(unittest.TestCase):
         for key in "Total Recall", "Dim Sum", "summer", "-":
             self.assertIn(key, read(PLAIN.replace("a-1", key)))
         notes = "user,note\nada,\nbob,x\n"
-        self.assertEqual(read(notes)["ada"], {"note": ""})
-        self.refused(notes + "```\n", "line 4: it has nothing but '```'")
+        self.assertEqual(read(notes, names_line=1)["ada"], {"note": ""})
+        self.refused(notes + "```\n", "line 4: it has nothing but '```'", names_line=1)
 
     def test_numbers(self):
         def number(text, **options):
@@ -206,6 +206,13 @@ class Tables(unittest.TestCase):
             rows = f"{key},,green\nother,,black\n"
             self.refused(rows, "looks like a value", "--columns")
             self.assertEqual(list(read(rows, columns="abc")), [key, "other"])
+        for rows in ("ada,Ada Lovelace,London\nbob,Bob Noyce,Burlington\n",
+                     "ada,n/a,London\nbob,12,Area 51\ncarol,7,Paris\n",
+                     "ada,Rose Cottage,London\nbob,12 High Street,Leeds\n"):
+            self.refused(rows, "line 1: it looks like the rows", "--names-line 1", "--columns")
+            self.assertIn("ada", read(rows, columns="abc"))
+        for options in {"names_line": 1}, {"key_columns": ["user"]}:
+            self.assertEqual(read("user,city\nada,Rome\n", **options), {"ada": {"city": "Rome"}})
         self.refused("1,2\n", "2 cells, and --columns names 3", columns="abc")
         self.assertEqual(read("1,2,3\n", columns="abc", key_columns="ba"), {"2/1": {"c": "3"}})
 
@@ -226,8 +233,15 @@ class Tables(unittest.TestCase):
             found = read(data, columns="kv", is_cassandra=True, backslashes=said)
             self.assertEqual([row["v"] for row in found.values()], texts)
         with mock.patch("tables.table.warn") as warn:
-            read('k,v\na,the \\"best\\"\n')
+            read('k,v\na,the \\"best\\"\n', names_line=1)
         self.assertIn("--cassandra", str(warn.mock_calls))
+
+    def test_clustering_columns_keep_their_order(self) -> None:
+        rows, options = "7,9,a\n10,10,b\n", {"columns": "kcv", "key_columns": "kc"}
+        self.refused(rows, "line 2: '10' in c", "--key-digits", is_cassandra=True, **options)
+        self.assertEqual(list(read(rows, is_cassandra=True, key_digits=3, **options)),
+                         ["7/009", "10/010"])
+        self.assertEqual(list(read(rows, **options)), ["7/9", "10/10"])
 
     def test_backslashes_with_two_readings_are_not_guessed(self) -> None:
         row = r'1,"C:\\temp\\new"' + "\n"
