@@ -51,22 +51,10 @@ def format_duration(seconds: float) -> str:
 
 def read_keep(text: str) -> float:
     """Other backup tools take m for months, and what is deleted too early cannot be got back."""
-    seconds = read_duration(text)
-    if not re.fullmatch("[0-9]+ ?m", text):
-        return seconds
-    count = round(seconds / 60)
-    seconds, kept = (31 * count * DAY, f"{31 * count} days") if count < 60 else \
-        (seconds, f"only {count} minutes")
-    warn(f"--keep {text} can mean minutes or months, and backups are kept for {kept}. Write "
-         f"{count}min or {31 * count}d.")
-    return seconds
-
-
-def read_base_every(text: str) -> float:
-    seconds = read_duration(text)
-    if re.fullmatch("[0-9]+ ?m", text):
-        warn(f"--base-every {text} is read as minutes. Write min for minutes, and months as days.")
-    return seconds
+    if match := re.fullmatch("([1-9][0-9]{0,4}) ?m", text):
+        raise argparse.ArgumentTypeError(f"{text} can mean minutes or months: write {match[1]}min "
+                                         f"or {31 * int(match[1])}d")
+    return read_duration(text)
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -76,7 +64,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--copy-keep", type=read_keep, metavar="DURATION",
                         help="with --copy-to, go back this far at the destination, if that is "
                              "longer than --keep")
-    parser.add_argument("--base-every", type=read_base_every, metavar="DURATION",
+    parser.add_argument("--base-every", type=read_keep, metavar="DURATION",
                         help="with --keep, how often a new chain begins (default: 7d)")
     parser.add_argument("--forget", action="append", metavar="NAMESPACE",
                         help="make no backup, but let --keep delete what this namespace had before "
