@@ -16,7 +16,11 @@
 #include "storage-node/engine/rocksdb/database_rocksdb.h"
 #include "storage-node/engine/stub.h"
 
-enum { KEYS_PER_NS = 400, KEYS = 3 * KEYS_PER_NS, PARTITIONS = 32, NOW_MS = 1000000 };
+#ifndef PARTITIONS
+#define PARTITIONS 32u
+#endif
+
+enum { KEYS_PER_NS = 400, KEYS = 3 * KEYS_PER_NS, NOW_MS = 1000000 };
 enum { LARGE_VALUE = 40000, ALL_BYTES = 1 << 30 };
 
 /* A state describes a key's record: it is 0 for none, or else a version times 16 plus these. */

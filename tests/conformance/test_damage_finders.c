@@ -1,5 +1,7 @@
 /* Whichever reader is the first to meet a damaged block, every key is right, refused or in a hole,
  * and right once the holes are healed. The mended table must also survive a compaction. */
+#define PARTITIONS 2u /* Each has many blocks, so a reader can fail far from where it began. */
+
 #include "tests/conformance/modelled_store.h"
 
 #include "tests/support/seeds.h"
