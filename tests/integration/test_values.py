@@ -116,6 +116,23 @@ class Values(unittest.TestCase):
                 self.assertIn(f"{name}=1".encode(),
                               self.run_it(*words, f"-{name}", "1", "--receipt").stderr)
 
+    def test_a_write_without_an_answer_is_not_sent_again(self):
+        relay = FaultyRelay(self.client.port)
+        self.addCleanup(relay.close)
+        self.run_it("put", "default/late", "kept")
+        for words in (["put", "default/late", "x"], ["del", "default/late"],
+                      ["del", "--prefix", "default/late"], ["del", "--set", "social/late"]):
+            with self.subTest(words):
+                relay.plan(["request-lost"])
+                run = self.run_it(*words, "--url", relay.url, status=1)
+                self.assertIn(b"or may yet", run.stderr)
+                self.assertEqual(len(relay.requests), 1)
+        relay.plan(["gateway"])
+        self.run_it("del", "--prefix", "default/later", "--url", relay.url, status=1)
+        relay.plan(["contention"])
+        self.assertEqual(self.run_it("del", "--prefix", "default/late", "--url", relay.url).stdout,
+                         b"1 key deleted\n")
+
     def test_more_keys_than_a_page_holds(self):
         keys = [f"many/{number:04}" for number in range(1001)]
         lines = [json.dumps({"op": "put", "ns": "default", "key": key}) for key in [*keys, "many"]]

@@ -48,6 +48,10 @@ class NotSent(Failure):
     """No connection could be made, so the request has no effect."""
 
 
+class InDoubt(Failure):
+    """A write may have taken effect, or may yet. It must not be sent again."""
+
+
 class Document(Dict[str, Any]):
     """A JSON object that a proxy is expected to have sent from `where`."""
 
@@ -100,6 +104,20 @@ def until_refused(*kinds: str, then: Optional[Failure] = None) -> Iterator[None]
             raise
         if then:
             raise then from None
+
+
+@contextlib.contextmanager
+def sent_once() -> Iterator[None]:
+    """Surrounds a write that no Idempotency-Key protects. If it were sent again after a lost
+    answer, the first request could arrive after the command's success, and undo later writes."""
+    try:
+        yield
+    except (Misuse, NoProxy, NotSent):
+        raise
+    except Failure as failure:
+        if isinstance(failure, Refused) and not failure.is_in_doubt:
+            raise
+        raise InDoubt(f"{failure}\n  The change may have taken effect, or may yet.") from None
 
 
 def add_options(parser: argparse.ArgumentParser, default: Optional[str] = None) -> None:
