@@ -37,7 +37,7 @@ func send(method, path, body, key string) (int, string) {
 			request.Header.Set("Authorization", "Bearer "+token)
 		}
 		if strings.HasPrefix(path, "/v1/batch") {
-			request.Header.Set("Content-Type", "application/x-ndjson")
+			request.Header.Set("Content-Type", "application/json")
 		}
 		if key != "" {
 			request.Header.Set("Idempotency-Key", key)
@@ -62,16 +62,12 @@ func send(method, path, body, key string) (int, string) {
 }
 
 func transfer(payment, from, to string, amount uint32) string {
-	var body strings.Builder
-	for _, line := range []map[string]any{
-		{"op": "put", "key": "payment/" + payment, "value": "paid", "if-none-match": "*"},
-		{"op": "add", "key": "account/" + from, "by": -int64(amount), "min": 0, "if-match": "*"},
-		{"op": "add", "key": "account/" + to, "by": amount, "if-match": "*"},
-	} {
-		line["ns"] = "bank"
-		json.NewEncoder(&body).Encode(line)
-	}
-	status, text := send("POST", "/v1/batch?atomic=1", body.String(), newKey())
+	body, _ := json.Marshal([]map[string]any{
+		{"op": "put", "ns": "bank", "key": "payment/" + payment, "value": "", "if-none-match": "*"},
+		{"op": "add", "ns": "bank", "key": "account/" + from, "by": -int64(amount), "min": 0, "if-match": "*"},
+		{"op": "add", "ns": "bank", "key": "account/" + to, "by": amount, "if-match": "*"},
+	})
+	status, text := send("POST", "/v1/batch?atomic=1", string(body), newKey())
 	var problem struct{ Line int }
 	if status == 200 {
 		return "paid"

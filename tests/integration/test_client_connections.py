@@ -205,7 +205,7 @@ class Connections(ClusterTest):
         outcomes = {"NotApplied": "not-applied", "NotFound": "not-applied",
                     "ConditionFailed": "not-applied", "PositionTooOld": "not-applied",
                     "LockLost": "not-applied", "OutcomeUnknown": "unknown",
-                    "LevelNotReached": "applied"}
+                    "LevelNotReached": "applied", "MarkerConflict": "unknown"}
         self.assertEqual({name: getattr(quorate, name)().outcome for name in outcomes}, outcomes)
         self.assertEqual(self.in_node("""
             const all = await import('./quorate.js');
@@ -224,7 +224,7 @@ class Connections(ClusterTest):
         self.assertEqual((texts, len(self.relay.requests)), (2 * ["x", "y"], 4))
 
     def test_a_balancer_that_gives_up_leaves_the_outcome_unknown(self) -> None:
-        self.relay.plan(2 * [None, "gateway-timeout"])
+        self.relay.plan(2 * [None, None, "gateway-timeout"])
         with quorate.Quorate(self.relay.url, timeout=LONG) as q:
             self.assertRaises(quorate.OutcomeUnknown, q.add, "bank", self.prefix)
         self.assertEqual(self.in_node(f"""
@@ -266,7 +266,7 @@ class Connections(ClusterTest):
         self.assertNotIn("idempotency-key", self.relay.requests[-1].lower())
 
     def test_only_the_plain_dispatcher_is_trusted_to_send_once(self) -> None:
-        self.relay.plan([], "outage")
+        self.relay.plan([None], "outage")  # The first request reads the namespaces.
         self.assertEqual(self.in_node("""
             const user = new Quorate(url).session('A'.repeat(40));
             const add = () => user.add('bank', 'n').catch((error) => error.name);

@@ -84,7 +84,7 @@ class Examples(ClusterTest):
                                    PYTHONPATH=str(CLIENTS / "python")), "quorum\nhello \n")
         self.assertEqual(self.call(sys.executable, self.program(README, "python", "shop.py", 2),
                                    PYTHONPATH=str(CLIENTS / "python")),
-                         "already paid: b\nrefused: seats 0\norder/b\n")
+                         "already paid: b\nrefused: seats 0\npaid/b\n")
 
     def test_javascript(self):
         """From the packed file, without a network."""

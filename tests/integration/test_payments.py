@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # labels: integration long
-"""A bank and a feed go through lost answers, changes of the lock's holder and every kind of
-recovery, in a random order. Calls are repeated as errors and pages advise, with both libraries. No
-payment may be doubled, lost or called refused, and no post may move.
+"""A bank and a feed go through lost answers, delayed requests, changes of the lock's holder and
+every kind of recovery, in a random order. Calls are repeated as errors and pages advise, with both
+libraries and as other programs do, with their lines in any order, and also much later. No payment
+may be doubled, lost, called refused or wrongly called paid, and no post may move.
 
 QUORATE_SEEDS=N plays N seeds, beginning at the one that chance.py gives."""
 import contextlib
@@ -24,7 +25,7 @@ from cluster import TIMEOUT_MS, Cluster
 from operations.command import run_command
 from traffic.faulty_relay import FaultyRelay
 
-KINDS = {"bank": "cas", "social": "crdt"}
+KINDS = {"bank": "cas", "shop": "cas", "social": "crdt"}
 CUSTOMERS = "ada", "bob", "cy"
 
 
@@ -35,6 +36,10 @@ class Data:
     paid: set[str] = dataclasses.field(default_factory=set)
     posts: set[tuple[str, str, str]] = dataclasses.field(default_factory=set)
     likes: int = 0
+    sales: set[str] = dataclasses.field(default_factory=set)
+    tips: int = 0
+    # These markers have a digest of the libraries, so that they can tell another payment apart.
+    digested: set[str] = dataclasses.field(default_factory=set)
 
 
 class Site(contextlib.ExitStack):
@@ -72,15 +77,21 @@ class Day(unittest.TestCase):
         self.site, self.data = self.enterContext(Site(self.node)), Data()
         # The application keeps its orders elsewhere: the payer, payee and amount of each, by name.
         self.orders: dict[str, tuple[str, str, int]] = {}
+        self.sales: list[str] = []
+        # These tips have no marker and lost their answer. Each has its key, site and time.
+        self.open_tips: list[tuple[str, Site, float]] = []
 
     def play(self) -> None:
         recoveries = 2 * [self.export_and_import, self.restore, self.replace, self.switch]
         self.chance.shuffle(recoveries)
         for number, recover in enumerate(recoveries):
             self.work()
+            if self.chance.random() < 0.5:
+                self.continue_tips()
             self.data = recover(self.folder / f"copy-{number}", copy.deepcopy(self.data))
             self.check()
-            for catch_up in self.chance.sample([self.import_day, self.repeat_day], 2):
+            for catch_up in self.chance.sample([self.import_day, self.repeat_day,
+                                                self.continue_tips], 3):
                 catch_up()
                 self.check()
 
@@ -99,6 +110,9 @@ class Day(unittest.TestCase):
              for author, post in judge.merged_entries("social", CUSTOMERS, level="quorum")],
             sorted(self.data.posts, key=lambda post: post[1], reverse=True))
         self.assertEqual(judge.counter("social", "likes", level="quorum"), self.data.likes)
+        sold, tips = len(self.data.sales), self.data.tips
+        self.assertEqual([judge.get_counters(name, ["sales", "tips"]) for name in ("bank", "shop")],
+                         [[-sold, -tips], [sold, tips]])
 
     # The application
 
@@ -114,6 +128,84 @@ class Day(unittest.TestCase):
             self.data.posts.add((payer, client.append("social", payer, name, level="quorum"), name))
             client.add("social", "likes", 1, level="quorum")
             self.data.likes += 1
+        self.sales.append(f"s{len(self.sales)}")
+        self.sell(self.sales[-1])
+        self.tip()
+        self.rename()
+
+    def shuffled(self, lines: list[Any]) -> list[Any]:
+        return self.chance.sample(lines, len(lines))
+
+    def ready_client(self) -> Any:
+        """Its session has begun and it knows the namespaces, so that faults meet only writes."""
+        client = self.chance.choice(self.site.clients)
+        client.delete("bank", "nothing")
+        return client
+
+    def across(self, key: str) -> list[dict[str, Any]]:
+        return self.shuffled([{"op": "add", "ns": "bank", "key": key, "by": -1},
+                              {"op": "add", "ns": "shop", "key": key, "by": 1}])
+
+    def sell(self, name: str) -> None:
+        """Each call puts the marker into a namespace of its own choice."""
+        if name not in self.data.sales and self.chance.random() < 0.3:
+            self.pay_with_empty_marker(f"sold/{name}", self.across("sales"))
+            self.data.sales.add(name)
+        for fault in self.chance.choices(["answer-lost", "delayed"], k=self.chance.randrange(3)):
+            client = self.ready_client()
+            self.site.relay.plan([fault], "outage")
+            self.assertRaises(quorate.OutcomeUnknown, self.send_sale, client, name)
+            self.site.relay.plan([])
+            if fault == "answer-lost":
+                self.data.sales.add(name)
+        self.assertEqual(len(self.send_sale(self.ready_client(), name)),
+                         0 if name in self.data.sales else 2)
+        self.data.sales.add(name)
+        self.site.relay.deliver()
+
+    def send_sale(self, client: Any, name: str) -> Any:
+        return client.transaction(self.across("sales"), marker=f"sold/{name}",
+                                  marker_namespace=self.chance.choice(["bank", "shop"]))
+
+    def pay_with_empty_marker(self, marker: str, lines: list[dict[str, Any]]) -> None:
+        """The tutorial pays so, and so did the libraries of 0.9.0."""
+        self.site.judge.transaction([quorate.Line.put(lines[0]["ns"], marker, "", only_new=True),
+                                     *lines])
+
+    def tip(self) -> None:
+        client = self.ready_client()
+        self.site.relay.plan(["answer-lost"], "outage")
+        with self.assertRaises(quorate.OutcomeUnknown) as raised:
+            client.transaction(sorted(self.across("tips"), key=str))
+        self.site.relay.plan([])
+        self.open_tips.append((raised.exception.idempotency_key, self.site, self.site.relay.lead))
+        self.data.tips += 1
+
+    def continue_tips(self) -> None:
+        """Only the relay's clock moves on, so the library must not even send a key that is old."""
+        self.site.relay.lead += self.chance.choice([0, 2 * 86400])
+        while self.open_tips:
+            key, site, lead = self.open_tips.pop()
+            client, lines = self.ready_client(), sorted(self.across("tips"), key=str)
+            self.site.relay.plan([])
+            if site is self.site and lead == site.relay.lead:
+                self.assertEqual(len(client.transaction(lines, idempotency_key=key)), 2)
+                continue
+            with self.assertRaisesRegex(quorate.OutcomeUnknown, "history-lost"):
+                client.transaction(lines, idempotency_key=key)
+            self.assertNotIn("POST", "".join(self.site.relay.requests))
+
+    def rename(self) -> None:
+        """The first request of a call arrives after the next call."""
+        namespace, client = self.chance.choice(list(KINDS)), self.ready_client()
+        self.site.relay.plan(["delayed"])
+        try:
+            client.put(namespace, "name", "older", level="strong")
+        except quorate.OutcomeUnknown:
+            self.site.relay.deliver()
+        client.put(namespace, "name", "newer", level="strong")
+        self.site.relay.deliver()
+        self.assertEqual(self.site.judge.get(namespace, "name", level="strong").text, "newer")
 
     def pay(self, name: str) -> None:
         payer, payee, amount = self.orders[name]
@@ -121,14 +213,17 @@ class Day(unittest.TestCase):
                   **({} if payer == "vault" else {"min": 0})},
                  {"op": "add", "ns": "bank", "key": payee, "by": amount}]
         marker, deposed = f"paid/{name}", None
-        for fault in self.chance.choices(["answer-lost", "request-lost"],
+        if name not in self.data.paid and self.chance.random() < 0.2:
+            self.pay_with_empty_marker(marker, lines)
+            self.data.paid.add(name)
+        for fault in self.chance.choices(["answer-lost", "request-lost", "delayed"],
                                          k=self.chance.randrange(3)) + [None]:
-            client, is_locked = self.chance.choice(self.site.clients), self.chance.random() < 0.5
+            client, is_locked = self.ready_client(), self.chance.random() < 0.5
+            lines = self.shuffled(lines)
             if deposed and name in self.data.paid:
                 self.assertEqual(deposed.transaction(lines, marker=marker), [])
             elif deposed:
                 self.assertRaises(quorate.LockLost, deposed.transaction, lines, marker=marker)
-            client.counter("bank", payer)  # This begins its session, which no fault should meet.
             with client.lock("bank", "lock", ttl=3600) if is_locked else \
                     contextlib.nullcontext(client) as holder:
                 if fault:
@@ -140,12 +235,20 @@ class Day(unittest.TestCase):
                     self.assertEqual(len(holder.transaction(lines, marker=marker)),
                                      0 if name in self.data.paid else 2)
             deposed = holder if is_locked else deposed
-            if fault != "request-lost":
+            if fault in ("answer-lost", None) and name not in self.data.paid:
                 self.data.paid.add(name)
+                self.data.digested.add(name)
+        self.site.relay.deliver()
+        if name in self.data.digested:
+            lines[0] = {**lines[0], **self.chance.choice([{"by": amount + 1}, {"key": "thief"}])}
+            self.assertRaises(quorate.MarkerConflict, self.ready_client().transaction, lines,
+                              marker=marker)
 
     def repeat_day(self) -> None:
         for name in list(self.orders)[-8:]:
             self.pay(name)
+        for name in self.sales[-3:]:
+            self.sell(name)
 
     def import_day(self) -> None:
         (day := self.folder / "day.csv").write_text("booking,account,amount\n" + "".join(
@@ -184,6 +287,7 @@ class Day(unittest.TestCase):
     def replace(self, path: pathlib.Path, copied: Data) -> Data:
         self.site.run("backup", path)
         self.work()
+        self.continue_tips()  # The restore undoes some of them.
         self.site.run("restore", path, "--replace", "--yes")
         return copied
 

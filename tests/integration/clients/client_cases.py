@@ -276,7 +276,8 @@ class Play:
 
     def do_member(self, path: list[Any]) -> Any:
         return functools.reduce(
-            lambda of, step: of[step] if isinstance(step, int) else getattr(of, step), path)
+            lambda of, step: of[step] if isinstance(of, (list, tuple, dict)) else getattr(of, step),
+            path)
 
     def do_signal(self, _: None) -> Any:
         return javascript.Signal(self.test.program)
@@ -326,6 +327,14 @@ class Play:
     def do_relay(self, faults: list[str | None]) -> None:
         assert self.relay
         self.relay.plan(faults[:-1], faults[-1])
+
+    def do_deliver(self, _: None) -> list[int]:
+        assert self.relay
+        return self.relay.deliver()
+
+    def do_age(self, seconds: float) -> None:
+        assert self.relay
+        self.relay.lead += seconds
 
     def do_sent(self, count: int) -> list[str]:
         relay = self.relay

@@ -23,6 +23,8 @@
 #   see_list_ends    the proxies learn where the lists of changes end, so that a late node repeats no earlier writes
 #   lose_positions   the nodes forget their lists of changes
 #   relay    the faults of the next requests (faulty_relay.py), the last of them for all that follow; ~ is none
+#   deliver  passes on the requests that the relay has delayed; gives their statuses
+#   age      the cluster's clock seems to move on by so many seconds
 #   sent     waits for so many requests since then, and gives all
 # Tags make values: !hex, !bytes, !iterator, !times [N, TEXT], !each [N, VALUE with $i], !joined, !function, !undefined.
 #   !line {OP: ARGUMENTS, OPTIONS} is a Line. !appends [TEXT, STEPS] is a function for update(): it plays its next step,
@@ -36,6 +38,8 @@ namespaces:
   cache: {kind: lww}
   calm: {kind: mixed, read_else: eventual, read_within_ms: 50, write_else: eventual, write_within_ms: 50}
   strict: {kind: mixed, require_idempotency_key: true}
+  shop: {kind: cas}
+  brief: {kind: cas, idempotency_retention: 2}
 
 # Each method is called with each value of each parameter that it has; the others have their first right one.
 arguments:
@@ -106,6 +110,10 @@ arguments:
   marker:
     right: [~, paid/1, !hex ff]
     wrong: ["", 5, [a]]
+  marker_namespace: &needs_marker
+    right: [~]
+    wrong: [bank]
+  marker_terms: *needs_marker
   on_receipt:
     right: [~, !function ""]
     wrong: [true, []]
@@ -164,7 +172,8 @@ arguments:
 
 # Each call is the first of a new client, which also asks for the namespaces and begins its session. After a fault that
 # happens once it succeeds. If the cluster is then down for good, what it says is true: the steps "not-applied" or "done"
-# check that. What is unknown stays so while the cluster is down, and can be continued afterwards.
+# check that. What is unknown stays so while the cluster is down, and can be continued afterwards. A call with
+# "once" has no Idempotency-Key, so a single lost answer leaves it unknown.
 outages:
   of the last request:
     once: [request-lost, answer-lost, half-head, half-body, gateway, mixed-up, contention]
@@ -184,6 +193,7 @@ outages:
       not-applied: [&absent {get: [bank, $k], raises: NotFound}]
       done: [{get: [bank, $k], gives: new}]
     put where the last writer wins:
+      once: true
       call: {put: [cache, $k, new]}
       not-applied: [{get: [cache, $k], raises: NotFound}]
       done: [{get: [cache, $k], gives: new}]
@@ -214,11 +224,13 @@ outages:
       not-applied: [{entries: [social, $k], gives: []}, {entries: [social, $k/a], gives: []}]
       done: [{entries: [social, $k], gives: [one]}, {entries: [social, $k/a], gives: [one]}]
     delete_timeline:
+      once: true
       before: [{append: [social, $k, one]}]
       call: {delete_timeline: [social, $k]}
       not-applied: [{entries: [social, $k], gives: [one]}]
       done: [{entries: [social, $k], gives: []}]
     add_elements:
+      once: true
       call: {add_elements: [social, $k, [a]]}
       not-applied: [{elements: [social, $k], gives: []}]
       done: [{elements: [social, $k], gives: [a]}]
@@ -233,6 +245,7 @@ outages:
       done: [*five, {counter: [bank, "${k}b"], gives: -5}]
 
 # "in" says where a case is played; without it, in Python and Node.js. With "relay" the client knows only the relay.
+# Such a case often begins with a write that does nothing but read the namespaces and begin the session.
 cases:
   # Values
 
@@ -418,6 +431,68 @@ cases:
     - {relay: [answer-lost, ~]}
     - {transaction: [[!line {add: [bank, "${k}b", 1]}]], marker: "${k}x", gives: [81]}
     - {keys: [bank, $k], limit: 9, gives: [$k, "${k}b", "${k}x", "${k}z"]}
+
+  a marker stands for one payment:
+    in: *all
+    steps:
+    - {transaction: [&tea [!line {add: [bank, $k, -3]}, !line {add: [bank, "${k}b", 3]}]], marker: "${k}z", gives: [-3, 3]}
+    # The order, spelling and conditions may change, and so may all lines that add nothing.
+    - {transaction: [[{op: add, ns: bank, key: !bytes "${k}b", by: "3", max: 0}, !line {put: [bank, "${k}t", now]},
+                      !line {add: [bank, $k, -3], if_match: "*"}]], marker: "${k}z", gives: []}
+    - {transaction: [[!line {add: [bank, $k, -3]}, !line {add: [bank, "${k}c", 3]}]], marker: "${k}z", raises: MarkerConflict,
+       error: {slug: marker-conflict, outcome: unknown, detail: !matches different payment, idempotency_key: ~}}
+    - {transaction: [&cake [!line {add: [bank, $k, -4]}, !line {add: [bank, "${k}b", 4]}]], marker: "${k}z", raises: MarkerConflict}
+    - {put: [bank, "${k}order", '{"item": "tea"}']}
+    - {transaction: [*tea], marker: "${k}order", raises: MarkerConflict, error: {detail: !matches no marker}}
+    - {transaction: [*tea], marker: "${k}b", raises: TypeError}
+    # A digest is compared only with one of its own kind.
+    - {put: [bank, "${k}empty", ""]}
+    - {transaction: [*tea], marker: "${k}empty", gives: []}
+    - {put: [bank, "${k}imported", !joined ["rows ", !times [32, a]]]}
+    - {transaction: [*tea], marker: "${k}imported", gives: []}
+    - {transaction: [*cake], marker: "${k}z", marker_terms: cake, gives: []}
+    - {transaction: [*cake], marker: "${k}y", marker_terms: cake, gives: [-7, 7]}
+    - {transaction: [*tea], marker: "${k}y", marker_terms: cake, gives: []}
+    - {transaction: [*tea], marker: "${k}y", gives: []}
+    - {transaction: [*cake], marker: "${k}y", marker_terms: tea, raises: MarkerConflict}
+    - {get_counters: [bank, [$k, "${k}b", "${k}c", "${k}t"]], gives: [-7, 7, 0, 0]}
+
+  a payment across namespaces has one marker:
+    steps:
+    - {transaction: [&sale [&debit !line {add: [bank, $k, -5]}, &credit !line {add: [shop, $k, 5]}]], marker: "${k}z", raises: TypeError}
+    - {transaction: [*sale], marker: "${k}z", marker_namespace: default, raises: TypeError}
+    - {transaction: [*sale], marker: "${k}z", marker_namespace: bank, gives: [-5, 5]}
+    - {transaction: [[*credit, *debit]], marker: "${k}z", marker_namespace: bank, gives: []}
+    - {transaction: [[*credit, *debit]], marker: "${k}z", marker_namespace: shop, gives: []}
+    - {transaction: [[*debit, !line {add: [shop, $k, 6]}]], marker: "${k}z", marker_namespace: shop, raises: MarkerConflict}
+    - {get: [shop, "${k}z"], raises: NotFound}
+    - {put: [shop, "${k}old", ""]}
+    - {transaction: [*sale], marker: "${k}old", marker_namespace: bank, gives: []}
+    # Errors count only the caller's lines.
+    - {transaction: [[*debit, !line {add: [shop, $k, 5], max: 0}]], marker: "${k}y", marker_namespace: bank,
+       raises: ConditionFailed, error: {line: 2, failed_line: {namespace: shop}}}
+    - {transaction: [[*credit, *debit, *debit]], marker: "${k}y", marker_namespace: bank, raises: NotApplied,
+       error: {line: 3, detail: !matches ^Lines 2 and 3 }}
+    # The payment itself may write the marker's name in another namespace.
+    - {transaction: [&order [*debit, *credit, !line {put: [shop, "${k}y", tea]}]], marker: "${k}y", marker_namespace: bank}
+    - {transaction: [*order], marker: "${k}y", marker_namespace: bank, gives: []}
+    - {counter: [shop, $k], gives: 10}
+
+  rivals that put a marker into different namespaces pay once:
+    steps:
+    - repeat: 5
+      steps:
+      - {transaction: [*sale], marker: "${k}z$turn", marker_namespace: bank, begin: rival}
+      - {transaction: [[*credit, *debit]], marker: "${k}z$turn", marker_namespace: shop}
+      - {end: $rival}
+    - {counter: [shop, $k], gives: 25}
+
+  a marker that cannot be read is not called paid:
+    relay: true
+    steps:
+    - {transaction: [*tea], marker: "${k}z"}
+    - {relay: [~, outage]}
+    - {transaction: [*cake], marker: "${k}z", raises: OutcomeUnknown, error: {idempotency_key: ~}}
 
   a changed order says what became of the first:
     steps:
@@ -607,6 +682,42 @@ cases:
     - {batch: [[!line {add: [bank, $k, 1]}, !line {add: [bank, $k, 1]}]], gives: !each [2, {status: 200}]}
     - *first_fails
     - {batch: [[{op: append, ns: social, key: $k, value: x}, !line {add: [social, $k, 1]}]], gives: [{status: 201}, {status: 204}]}
+
+  a lost answer does not reorder the lines of a key:
+    relay: true
+    steps:
+    - {put: [bank, $k, "0"]}
+    - {relay: [first-line-unseen, ~]}
+    - {batch: [[!line {put: [bank, $k, "1"]}, !line {put: [bank, $k, "2"]}, !line {add: [bank, "${k}b", 1]}, !line {add: [bank, "${k}b", 1]}]],
+       gives: [{outcome: unknown}, {outcome: unknown}, {status: 200}, {status: 200}]}
+    - {get_counters: [bank, [$k, "${k}b"]], gives: [2, 2]}
+    - {relay: [delayed, ~]}
+    - {batch: [[!line {add: [bank, $k, -3], min: 0}, !line {add: [bank, $k, 1]}]], gives: !each [2, {outcome: unknown}]}
+    - {deliver: ~, gives: [200]}
+    - {counter: [bank, $k], gives: 3}
+    - {relay: [answer-lost, ~]}
+    - {batch: [[!line {get: [bank, $k]}, !line {put: [bank, $k, "4"]}]], gives: [{outcome: not-applied}, {outcome: unknown}]}
+
+  a follower tells apart posts with the same idempotency key:
+    steps:
+    - {follow_timeline: [social, $k], as: follower}
+    - {post: [social, "${k}ada", by ada, [$k]], idempotency_key: post-1}
+    - {take: [$follower, 1], gives: [by ada]}
+    - {post: [social, "${k}bob", by bob, [$k]], idempotency_key: post-1, as: id}
+    - {post: [social, "${k}cy", by bob, [$k]], idempotency_key: post-1}
+    - {append: [social, $k, last]}
+    - {take: [$follower, 3], gives: [by bob, by bob, last]}
+
+  a follower is not told of another attempt of the same append:
+    steps:
+    - {follow_timeline: [social, "${k}b"], as: follower}
+    - {post: [social, "${k}ada", one, ["${k}b"]], idempotency_key: $k, as: first}
+    - {take: [$follower, 1], gives: [one]}
+    # Both ids have the same second half, like those of two attempts.
+    - {delete_entry: [social, "${k}b", $first]}
+    - {post: [social, "${k}bob", one, ["${k}b"]], idempotency_key: $k}
+    - {append: [social, "${k}b", last]}
+    - {take: [$follower, 1], gives: [last]}
 
   a follower can begin with an absent key:
     steps:
@@ -955,7 +1066,7 @@ cases:
   an answer that stops half-way is asked for again:
     relay: true
     steps:
-    - {counter: [bank, $k]}
+    - {delete: [bank, $k]}
     - {relay: [silence-in-body, ~]}
     - {add: [bank, $k, 1], timeout: 4, gives: 1}
 
@@ -1005,7 +1116,7 @@ cases:
   a line that is refused after a lost answer stays unknown:
     relay: true
     steps:
-    - {counter: [bank, $k]}
+    - {delete: [bank, $k]}
     - {relay: [answer-lost, ~]}
     - {stop: [node-1, node-2]}
     - {batch: [[{op: add, ns: bank, key: $k, by: 1}, {op: get, ns: bank, key: $k}]], timeout: 1,
@@ -1028,7 +1139,7 @@ cases:
   a write without a key is not sent twice:
     relay: true
     steps:
-    - {counter: [social, $k]}
+    - {delete: [social, $k]}
     - {relay: [answer-lost, ~]}
     - {add: [social, $k, 5], is_exact: false, raises: OutcomeUnknown}
     - {relay: [answer-lost, ~]}
@@ -1041,11 +1152,97 @@ cases:
     # If the append has fallen back, only one disk may have it yet.
     - {entries: [social, $k], level: all, gives: [one]}
 
+  a write that could land late is not sent again:
+    relay: true
+    steps:
+    - {append: [social, $k, one], as: id}
+    - {put: [cache, $k, one]}
+    - &delayed {relay: [delayed, ~]}
+    - {put: [cache, $k, two], level: quorum, raises: OutcomeUnknown, error: {idempotency_key: ~}}
+    - *delayed
+    - {delete: [cache, $k], level: strong, raises: OutcomeUnknown}
+    - *delayed
+    - {put: [default, $k, two], level: "all;else=quorum", raises: OutcomeUnknown}
+    - *delayed
+    - {delete_prefix: [bank, $k], raises: OutcomeUnknown}
+    - *delayed
+    - {remove_elements: [social, $k, [a]], level: quorum, raises: OutcomeUnknown}
+    - *delayed
+    - {append: [social, $k, edited], entry_id: $id, level: quorum, raises: OutcomeUnknown}
+    - *delayed
+    - {batch: [[{op: put, ns: cache, key: $k, value: x, level: quorum}, {op: delete-set, ns: social, key: $k, level: eventual},
+                {op: put, ns: cache, key: "${k}b", value: x, level: eventual}, {op: put, ns: bank, key: $k, value: x}]],
+       gives: [{outcome: unknown}, {outcome: unknown}, {status: 204}, {status: 204}]}
+    - {get: [cache, $k], level: all, gives: one}
+
+  keyed writes and weak ones are sent again:
+    relay: true
+    steps:
+    - {put: [bank, $k, one]}
+    - *delayed
+    - {put: [bank, $k, two]}
+    - {put: [bank, $k, three]}
+    - {deliver: ~, gives: [204]}
+    - {get: [bank, $k], gives: three}
+    - *delayed
+    - {put: [cache, $k, x], level: eventual}
+    - *delayed
+    - {put: [cache, $k, x], level: "w=2;dw=1"}
+    - *delayed
+    - {put: [calm, $k, x]}
+    - *delayed
+    - {add_elements: [social, $k, [a]], level: eventual}
+    - {relay: [contention, ~]}
+    - {put: [cache, $k, x], level: quorum}
+
+  a key of the library is continued only while it is remembered:
+    in: *all
+    relay: true
+    steps:
+    - {put: [bank, "${k}u", a]}
+    - &lost_for_good {relay: [answer-lost, outage]}
+    - {add: [bank, $k, 5], raises: OutcomeUnknown, as: addition}
+    - *lost_for_good
+    - {transaction: [&tip [!line {add: [bank, "${k}t", 1]}, !line {add: [shop, "${k}t", 1]}]], raises: OutcomeUnknown, as: transaction}
+    - {relay: [~, answer-lost, outage]}
+    - {update: [bank, "${k}u", !appends [b]], raises: OutcomeUnknown, as: update}
+    - *lost_for_good
+    - {batch: [[!line {add: [bank, "${k}l", 1]}]], as: answers}
+    - {member: [$answers, 0, idempotency-key], as: line}
+    - {relay: [~]}
+    - {age: 450}
+    - {add: [bank, $k, 5], idempotency_key: $addition, gives: 5}
+    - {update: [bank, "${k}u", !appends [b]], idempotency_key: $update, gives: ab}
+    - {batch: [[!line {add: [bank, "${k}l", 1], idempotency_key: $line}]], gives: [{document: {value: 1}}]}
+    - {add: [shop, $k, 5], idempotency_key: $addition, raises: OutcomeUnknown, error: &forgotten {slug: history-lost}}
+    - {age: 150}
+    - {add: [bank, $k, 5], idempotency_key: $addition, raises: OutcomeUnknown, error: {<<: *forgotten, idempotency_key: $addition}}
+    - {update: [bank, "${k}u", !appends [b]], idempotency_key: $update, raises: OutcomeUnknown, error: *forgotten}
+    - {batch: [[!line {add: [bank, "${k}l", 1], idempotency_key: $line}, !line {add: [bank, "${k}m", 1]}]],
+       gives: [{outcome: unknown, problem: {type: /problems/history-lost}, idempotency-key: $line}, {status: 200}]}
+    - {transaction: [*tip], idempotency_key: $transaction, gives: [1, 1]}
+    - {age: 86400}
+    - {transaction: [*tip], idempotency_key: $transaction, raises: OutcomeUnknown, error: *forgotten}
+    # A new key can be continued, however far this machine's clock is behind.
+    - *lost_for_good
+    - {add: [bank, $k, 5], raises: OutcomeUnknown, as: addition}
+    - {relay: [~]}
+    - {add: [bank, $k, 5], idempotency_key: $addition, gives: 10}
+
+  a call gives up once its key may be forgotten:
+    relay: true
+    steps:
+    - {add: [brief, $k, 1], gives: 1}
+    - {relay: [answer-lost, busy, busy, ~]}
+    - {add: [brief, $k, 1], raises: OutcomeUnknown}
+    - {relay: [~]}
+    - {counter: [brief, $k], gives: 2}
+
   an addition that the browser sends again counts once:
     in: [Browser]
     relay: true
     steps:
-    - {counter: [bank, $k]}
+    - {delete: [bank, $k]}
     - {relay: [answer-lost, ~]}
     - {add: [bank, $k, 5], is_exact: false, gives: 5}
     - {relay: [answer-lost, ~]}
@@ -1062,7 +1259,7 @@ cases:
   a set that is changed in part is not said to be unchanged:
     relay: true
     steps:
-    - {counter: [social, $k]}
+    - {delete: [social, $k]}
     - {relay: [~, outage]}
     - {add_elements: [social, $k, !each [300, $i]], raises: OutcomeUnknown, error: {detail: !matches first 256}}
 
@@ -1081,6 +1278,7 @@ cases:
     - {relay: [page-200]}
     - {get: [bank, $k], raises: NotApplied, error: &foreign {slug: http-error}}
     - {put: [bank, $k, x], raises: NotApplied, error: *foreign}
+    - {relay: [~, page-200]}
     - {add: [bank, $k, 1], raises: OutcomeUnknown, error: *foreign}
     - {relay: [page-301]}
     - {add: [bank, $k, 1], raises: NotApplied, error: *foreign}
@@ -1233,7 +1431,7 @@ cases:
     in: [Node, Browser]
     relay: true
     steps:
-    - {counter: [bank, $k]}
+    - {delete: [bank, $k]}
     - {signal: ~, as: signal}
     - {relay: [silence, ~]}
     - {add: [bank, $k, 5], cancel: $signal, raises: OutcomeUnknown, error: {slug: cancelled}, as: key, begin: add}

@@ -1,9 +1,11 @@
 """The cases that every client library has to pass, whatever its language."""
 import base64
+import hashlib
 import hmac
 import inspect
 import re
 import subprocess
+import urllib.parse
 
 from clients import javascript
 from clients.client_cases import LONG, METHODS, SUITE, Play, expect
@@ -70,6 +72,7 @@ class Suite:
         self.addCleanup(far.close)
         client = self.make(self.relay.url, fallback=[far.url], timeout=LONG)
         self.addCleanup(client.close)
+        client.delete("bank", self.prefix)  # This reads the namespaces, which no fault should meet.
         self.assertFalse(goes_far())
         self.relay.plan(["first-line"])
         answers = client.batch([{"op": "add", "ns": "bank", "key": self.prefix + name, "by": 1}
@@ -97,6 +100,25 @@ class Suite:
             self.relay.plan(faults)
             self.assertEqual([raised.exception.outcome, client.batch([line])[0]["outcome"]],
                              2 * [outcome])
+
+    def test_a_marker_has_the_same_bytes_for_good(self):
+        """The lengths cover the padding of SHA-256, which the library for JavaScript computes."""
+        client = Play(self).client
+        for size in 0, 55, 56, 64, 1000:
+            terms, marker = bytes(range(250)) * 4, f"{self.prefix}/paid/{size}"
+            client.transaction([{"op": "add", "ns": "bank", "key": self.prefix, "by": 1}],
+                               marker=marker, marker_terms=terms[:size])
+            self.assertEqual(client.get("bank", marker).text,
+                             "terms " + hashlib.sha256(terms[:size]).hexdigest()[:32])
+        client.transaction([
+            {"op": "add", "ns": "shop", "key": f"{self.prefix}/é (1)", "by": 2 ** 60},
+            {"op": "put", "ns": "shop", "key": self.prefix, "value": "x"},
+            {"op": "add", "ns": "bank", "key": self.prefix.encode() + b"\xff", "by": "-7"}],
+            marker=f"{self.prefix}/paid", marker_namespace="bank")
+        name = urllib.parse.quote(self.prefix, safe="")
+        text = f"/{name}%FF/-7 shop/{name}%2F%C3%A9%20%281%29/{2 ** 60}"
+        self.assertEqual(client.get("bank", f"{self.prefix}/paid").text,
+                         "adds " + hashlib.sha256(text.encode()).hexdigest()[:32])
 
     def test_a_token_from_the_future_locks_nobody_out(self):
         client, key = Play(self).client, Play(self).do_forget_sessions(None)
@@ -178,7 +200,8 @@ class Suite:
         step = play.fill(case["call"])
         outcome, step, result = self.attempt(play, step)
         count = len(self.relay.requests)
-        self.assertTrue(then or outcome == "done", result)
+        is_given_up = case.get("once") and faults[-1:] != ["contention"] and outcome == "unknown"
+        self.assertTrue(then or outcome == "done" or is_given_up, result)
         if outcome == "unknown":
             if step != play.fill(case["call"]):  # it has a key now, and any client can go on
                 self.assertEqual(self.attempt(play, {**step, "by": play.connect()})[0], "unknown")

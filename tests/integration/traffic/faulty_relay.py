@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import email.utils
 import http.client
 import http.server
 import json
@@ -59,9 +60,11 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if fault in ("cache", "comparing-cache"):  # nginx passes a 200 on, and Varnish compares it.
             tag = self.headers["If-None-Match"]
             del self.headers["If-None-Match"]
-        if fault == "request-lost":
+        if fault == "delayed":
+            self.server.delayed.append((self.command, self.path, body or None, dict(self.headers)))
+        if fault in ("request-lost", "delayed"):
             return
-        if fault == "first-line":
+        if fault in ("first-line", "first-line-unseen"):
             status, headers, text = self.forward(body.partition(b"\n")[2])
             text = b'{"status":503,"outcome":"not-applied","problem":%s}\n%s' % (
                 REFUSALS["busy"][2], text)
@@ -78,6 +81,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             headers.update({"request-id": "quorate-0123456789abcdef", "etag": '"other"'})
         if fault in ETAGS and (tag := headers.pop("etag", "")) and ETAGS[fault]:
             headers["etag"] = ETAGS[fault].format(tag.split('"')[1])
+        if self.server.lead:
+            headers["date"] = email.utils.formatdate(time.time() + self.server.lead, usegmt=True)
         if "Origin" in self.headers:
             headers.setdefault("access-control-expose-headers", "*")
             headers["access-control-allow-origin"] = self.headers["Origin"]
@@ -89,7 +94,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
                         *(f"{name}: {value}\r\n" for name, value in headers.items()), "\r\n"])
         whole, half = head.encode("latin-1") + text, len(head) + len(text) // 2
         ends = {"answer-lost": 0, "silence": 0, "half-head": head.find("content-length"),
-                "half-body": half, "silence-in-body": half}
+                "half-body": half, "silence-in-body": half, "first-line-unseen": 0}
         self.wfile.write(whole[:ends.get(fault or "")])
         if fault in ("silence", "silence-in-body"):
             self.rfile.read()  # until the client gives up
@@ -113,11 +118,13 @@ class FaultyRelay(http.server.ThreadingHTTPServer):
 
     request_queue_size = 128
     delay = 0.0  # Each request, and each probe, takes this many seconds longer.
+    lead = 0.0  # The header Date is this many seconds ahead.
 
     def __init__(self, proxy_port: int, port: int = 0) -> None:
         super().__init__(("127.0.0.1", port), _Handler)
         self.proxy_port, self.url = proxy_port, f"http://127.0.0.1:{self.server_port}"
         self.lock = threading.Lock()
+        self.delayed: list[tuple[str, str, bytes | None, dict[str, str]]] = []
         self.plan([])
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
@@ -126,6 +133,18 @@ class FaultyRelay(http.server.ThreadingHTTPServer):
         self.faults, self.then = list(faults), then
         self.requests: list[str] = []
         self.lines = 0  # A request that is no batch counts as one.
+
+    def deliver(self) -> list[int]:
+        """Passes on the requests that were delayed, and returns the statuses of their answers."""
+        statuses = []
+        while self.delayed:
+            proxy = http.client.HTTPConnection("127.0.0.1", self.proxy_port)
+            with contextlib.closing(proxy):
+                proxy.request(*self.delayed.pop(0))
+                answer = proxy.getresponse()
+                answer.read()
+                statuses.append(answer.status)
+        return statuses
 
     def take_fault(self, request: _Handler) -> str | None:
         with self.lock:

@@ -22,6 +22,8 @@ const ANSWER_MAX = 256 * 1024 * 1024; // bytes
 export class Cluster {
     namespaces = new Map();
     namespacesEnd = 0;
+    id = '';
+    lead = 0; // its clock is this far ahead of this machine's
     blankToken = null; // that of a session which has seen nothing
     headerTokens = HEADER_TOKENS;
     #probes = new Map(); // the last one of each proxy, by its URL

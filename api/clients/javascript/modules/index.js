@@ -10,9 +10,10 @@
  * NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told. An
  * argument that makes no sense throws TypeError before anything is sent.
  *
- * "Once" holds while the cluster remembers the write: for its namespace's idempotency_retention,
- * ten minutes by default, or for a day if it is a transaction. A later repetition can take effect
- * again.
+ * The cluster remembers a write for its namespace's idempotency_retention, ten minutes by default,
+ * or for a day if it is a transaction. After that, the idempotencyKey of an error throws
+ * OutcomeUnknown, and a key of your own counts as new. A transaction with a marker can be repeated
+ * at any time.
  *
  * An object is one session: at level 'session' it reads what it wrote, through any proxy. session()
  * gives each user of an application a session of their own. quorate.d.ts says what each method
@@ -21,7 +22,7 @@
  * In a project whose package.json does not say "type": "module", name this file quorate.mjs. */
 
 export { Quorate } from './client.js';
-export { ConditionFailed, LevelNotReached, LockLost, NotApplied, NotFound, OutcomeUnknown,
-    PositionTooOld, QuorateError } from './errors.js';
+export { ConditionFailed, LevelNotReached, LockLost, MarkerConflict, NotApplied, NotFound,
+    OutcomeUnknown, PositionTooOld, QuorateError } from './errors.js';
 export { Line } from './lines.js';
 export { Entry, Receipt, Value } from './results.js';

@@ -83,7 +83,7 @@ export class Lease {
 
     async transaction(lines, options) {
         const call = new Call(options, TRANSACTION, this.#cluster.timeout);
-        return withMarker(lines, call, (whole) => this.#fenced(whole, call));
+        return withMarker(this.#sender, lines, call, (whole) => this.#fenced(whole, call));
     }
 
     /* The proxy remembers a former holder's refusal under its Idempotency-Key. So every holder that

@@ -34,8 +34,9 @@ export async function update(sender, namespace, key, change, options) {
     ttlOf(ttl);
     const [read, write] = ['GET', 'PUT'].map((method) =>
         about(method, 'kv', namespace, key, { level: 'strong' }));
-    const name = matching('the idempotencyKey of an update', call.key ?? newKey(), /^.{1,240}$/,
-        'at most 240 characters long');
+    const name = call.key ?
+        matching('the idempotencyKey of an update', call.key, /^.{1,240}$/, 'at most 240 characters long') :
+        newKey() + (await sender.memory([write], false, call)).stamp();
     // An error gets the key that continues the whole update, instead of that of one write.
     const fail = (last) => {
         const error = call.isKeyGiven && last instanceof NotApplied ? call.verdict(last) : last;

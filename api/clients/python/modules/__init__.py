@@ -10,16 +10,17 @@ sent again, to another proxy if one is gone, and takes effect once. A call that 
 NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told. An
 argument that makes no sense raises TypeError or ValueError before anything is sent.
 
-"Once" holds while the cluster remembers the write: for its namespace's idempotency_retention, ten
-minutes by default, or for a day if it is a transaction. A later repetition can take effect again.
+The cluster remembers a write for its namespace's idempotency_retention, ten minutes by default, or
+for a day if it is a transaction. After that, the idempotency_key of an error raises OutcomeUnknown,
+and a key of your own counts as new. A transaction with a marker can be repeated at any time.
 
 An object may be used by several threads, and after fork(). Its threads are one session: at level
 "session" they read what any of them wrote, through any proxy. session() gives each user of an
 application a session of their own. AsyncQuorate has the same methods for asyncio.
 """
 from .client import Quorate, Session
-from .errors import (ConditionFailed, LevelNotReached, LockLost, NotApplied, NotFound,
-                     OutcomeUnknown, PositionTooOld, QuorateError)
+from .errors import (ConditionFailed, LevelNotReached, LockLost, MarkerConflict, NotApplied,
+                     NotFound, OutcomeUnknown, PositionTooOld, QuorateError)
 from .following import Follower
 from .lines import Line
 from .lock import Lock
@@ -28,5 +29,5 @@ from .tasks import AsyncFollower, AsyncLock, AsyncQuorate, AsyncSession
 
 __all__ = ["AsyncFollower", "AsyncLock", "AsyncQuorate", "AsyncSession", "Change", "Changes",
            "ConditionFailed", "Entry", "Follower", "LevelNotReached", "Line", "Lock", "LockLost",
-           "NotApplied", "NotFound", "OutcomeUnknown", "PositionTooOld", "Quorate", "QuorateError",
-           "Receipt", "Session", "Value"]
+           "MarkerConflict", "NotApplied", "NotFound", "OutcomeUnknown", "PositionTooOld",
+           "Quorate", "QuorateError", "Receipt", "Session", "Value"]

@@ -29,13 +29,17 @@ class _Answer:
     def json(self) -> Any:
         return json.loads(self.body.decode())
 
+    def lead(self) -> float:
+        """Returns by how many seconds the header Date is ahead of this machine's clock."""
+        date = email.utils.parsedate_tz(self.headers.get("date", ""))
+        return email.utils.mktime_tz(date) - time.time() if date else 0
+
     def page(self) -> Dict[str, Any]:
         """Returns a document with rows. Each row that expires gets the proxy's `lead` in seconds
         over this machine's clock, as far as the whole seconds of the header Date show one."""
         page: Dict[str, Any] = self.json()
-        if b'"expires"' in self.body and (date := email.utils.parsedate_tz(
-                self.headers.get("date", ""))):
-            ahead = email.utils.mktime_tz(date) - time.time()
+        if b'"expires"' in self.body:
+            ahead = self.lead()
             for name in "keys", "items", "entries", "changes":
                 for row in page.get(name, ()):
                     row["lead"] = min(max(0, ahead), ahead + 1)

@@ -1,6 +1,7 @@
 """The state of one call: its deadline, its Idempotency-Key, and what is known of its outcome."""
 from __future__ import annotations
 
+import math
 import time
 import uuid
 from typing import Callable, Dict, Iterator, List, Optional
@@ -30,6 +31,7 @@ class _Call:
     lane     for a lock's own call or a post's copies, what it does; each lane has its own turns
     headers  replaces the client's function for further headers; may be None
     key      the Idempotency-Key of its write
+    key_end  the time after which its keys may be forgotten
     is_key_given  the caller has chosen it, and may have sent the write before
     is_once  the write must not be sent again if an attempt may have taken effect
     doubt    the error of an earlier attempt that may have taken effect
@@ -39,6 +41,7 @@ class _Call:
     tokens   the session tokens that it sent last
     is_bound  they cover the client's passive writes, too
     has_shrunk  it has tried again with a shorter header
+    has_listed  it has asked for the namespaces, so a missing one is not looked for again
     turns    with asyncio, the turns of which it has one; may be None
     """
 
@@ -51,11 +54,12 @@ class _Call:
         self.headers: Optional[Callable[[], Dict[str, str]]] = None
         self.key = None if key is None else _idempotency_key(key)
         self.is_key_given, self.is_once = key is not None, False
+        self.key_end = math.inf
         self.doubt: Optional[QuorateError] = None
         self.is_silent: Optional[Callable[[float], bool]] = None
         self.route: List[int] = []
         self.tokens: List[str] = []
-        self.is_bound = self.has_shrunk = False
+        self.is_bound = self.has_shrunk = self.has_listed = False
         self.turns: Optional[_Turns] = None
         self.restart()
 

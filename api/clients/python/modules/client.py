@@ -189,8 +189,8 @@ class Quorate:
     def delete_prefix(self, namespace: str, prefix: Key, *, level: Optional[str] = None,
                       timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
         """Deletes the keys that begin with the prefix, up to 1,000 with each request, at level
-        "quorum" at least. Returns how many; fewer if an answer was lost. The timeout is for each
-        request. After OutcomeUnknown, repeat the call."""
+        "quorum" at least. Returns how many. The timeout is for each request. After OutcomeUnknown,
+        repeat the call; the unanswered request may still delete keys that are written later."""
         if not _bytes("the prefix", prefix):
             raise ValueError("the prefix is empty, which would delete the whole namespace")
         request = _Request("DELETE", _path("kv", namespace),
@@ -478,10 +478,11 @@ class Quorate:
         moment are sent again, and take effect once. A failed line raises nothing: its answer has
         `status`, `outcome` and `problem`. If the outcome is unknown, the same line with the
         answer's `idempotency-key` continues it. One key's lines keep their order, so a line is not
-        sent again once a later write of its key may have taken effect."""
+        sent again once a later write of its key may have taken effect, or still may."""
         return _batch(self._sender, lines, self._sender.begin(timeout, on_receipt))
 
     def transaction(self, lines: Iterable[AnyLine], *, marker: Optional[Key] = None,
+                    marker_namespace: Optional[str] = None, marker_terms: Optional[Key] = None,
                     idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
                     on_receipt: OnReceipt = None) -> List[Any]:
         """Changes 1 to 100 keys of kind cas: all lines take effect, or none. Returns the result of
@@ -490,11 +491,15 @@ class Quorate:
         hold, raises ConditionFailed with `failed_line`. If all lines are `get`, they show the
         values as of one moment.
 
-        A `marker`, such as "paid/17", is one more key that it creates, in the namespace of the
-        first line. If that exists, the transaction has taken effect before, and the result is an
-        empty list. So the call can be repeated at any time, even after a restore."""
+        A `marker`, such as "paid/17", is one more key that it creates. If that shows that the
+        payment was made before, the result is an empty list. So the call can be repeated at any
+        time, even after a restore. If the key belongs to another payment or holds other data, this
+        raises MarkerConflict. Payments are compared by the keys and amounts of their additions, or
+        instead by the text `marker_terms`. If the lines are in several namespaces,
+        `marker_namespace` has to name one of them."""
         call = self._sender.begin(timeout, on_receipt, idempotency_key)
-        return _with_marker(marker, lines, call, lambda whole: _transact(self._sender, whole, call))
+        return _with_marker(self._sender, lines, marker, marker_namespace, marker_terms, call,
+                            lambda whole: _transact(self._sender, whole, call))
 
     transfer = transaction  # its name in earlier releases
 

@@ -9,11 +9,11 @@ from typing import Any, Dict, List, Mapping, Optional, Union
 
 from .answers import _seconds_left
 from .arguments import _addition, _bytes, _condition, _content, _json, _patch, _shown, _ttl
-from .call import _new_key
 from .errors import DECISIONS, MISTAKES, PASSING, _is_decision, _is_passing, _slug
 from .limits import Key, PARAMETERS, PATCH_TYPE, _Name
 from .requests import _about
 from .results import Value, _receipt
+from .stamps import _other_key
 
 READS = {"get", "entries", "entry", "elements", "counter"}  # lines of a batch that change nothing
 # A timeline, a set and a key of the same name are different things.
@@ -21,6 +21,9 @@ COLLECTIONS = {**dict.fromkeys(("append", "entries", "entry", "delete-entry", "d
                                "timeline"),
                **dict.fromkeys(("add-elements", "remove-elements", "elements", "delete-set"),
                                "set")}
+# Lines with one of these operations may overtake others with the same operation, unless they have a
+# condition or a bound.
+COMMUTING = {"add", "append", "add-elements", "remove-elements"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -113,6 +116,14 @@ class _Line:
     def records(self) -> List[_Name]:
         return [self.record()]
 
+    def idempotency_key(self) -> str:
+        return str(self.members.get("idempotency-key") or "")
+
+    def kind(self) -> object:
+        """Lines of one record have the same kind only if their order does not matter."""
+        is_free = not self.has_condition and self.members.keys().isdisjoint({"min", "max"})
+        return self.operation if is_free and self.operation in COMMUTING else self
+
     def is_fixed(self, is_resent: bool) -> bool:
         """Returns whether this write may already have its final place among those of its key. One
         without an Idempotency-Key gets a new place when it is sent again."""
@@ -138,7 +149,7 @@ class _Line:
                 self.is_once = True
                 return True
             if slug == "quorum-unavailable" and self.members.get("op") == "add":
-                self.members["idempotency-key"] = _new_key()
+                self.members["idempotency-key"] = _other_key(self.idempotency_key())
         if answer.get("outcome", "not-applied") != "not-applied" and self.doubt != "applied":
             self.doubt = answer["outcome"]
         if not _is_decision(slug, self.operation, bool(self.doubt)) or \

@@ -73,10 +73,12 @@ class _Lease:
         self.error: Optional[LockLost] = None
 
     def transaction(self, lines: Iterable[AnyLine], marker: Optional[Key],
+                    marker_namespace: Optional[str], marker_terms: Optional[Key],
                     idempotency_key: Optional[str], timeout: Optional[float],
                     on_receipt: OnReceipt) -> List[Any]:
         call = self._sender.begin(timeout, on_receipt, idempotency_key)
-        return _with_marker(marker, lines, call, lambda whole: self._fenced(whole, call))
+        return _with_marker(self._sender, lines, marker, marker_namespace, marker_terms, call,
+                            lambda whole: self._fenced(whole, call))
 
     def _fenced(self, lines: Iterable[AnyLine], call: _Call) -> List[Any]:
         """The proxy remembers a former holder's refusal under its Idempotency-Key. So every holder
@@ -488,8 +490,10 @@ class Lock:
         return self._lease.error
 
     def transaction(self, lines: Iterable[AnyLine], *, marker: Optional[Key] = None,
+                    marker_namespace: Optional[str] = None, marker_terms: Optional[Key] = None,
                     idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
                     on_receipt: OnReceipt = None) -> List[Any]:
         """Like Quorate.transaction(), with one key less. Raises LockLost, and changes nothing, if
         somebody else has taken the lock since. Any later holder can repeat the call."""
-        return self._lease.transaction(lines, marker, idempotency_key, timeout, on_receipt)
+        return self._lease.transaction(lines, marker, marker_namespace, marker_terms,
+                                       idempotency_key, timeout, on_receipt)

@@ -1,37 +1,117 @@
 """Makes a transaction take effect once, by a key that it creates."""
 from __future__ import annotations
 
+import hashlib
 import itertools
+import re
 from typing import Any, Callable, Iterable, List, Optional
 
-from .arguments import _several
+from .arguments import _bytes, _json, _matching, _quoted, _several, _shown
+from .batches import TRANSACTION_LINES
 from .call import _Call
-from .errors import ConditionFailed, QuorateError, _note_if_cancelled
+from .errors import ConditionFailed, QuorateError, _error, _note_if_cancelled, _recast
 from .limits import Key
-from .lines import AnyLine, Line, _members_of
+from .lines import AnyLine, Line, _Line
+from .requests import _about
+from .sender import _Sender
+
+# A marker is empty, or has the kind of its digest and that digest. `quorate import` writes "rows".
+MARKER = re.compile(rb"((adds|terms|rows) [0-9a-f]{32})?")
 
 
-def _with_marker(marker: Optional[Key], lines: Iterable[AnyLine], call: _Call,
+class _Marker:
+    """The marker of one payment. Its `lines` go before the payment's own, because of several false
+    conditions a proxy names the first with If-None-Match."""
+
+    def __init__(self, key: Key, namespace: Optional[str], terms: Optional[Key],
+                 payment: List[_Line]) -> None:
+        if not payment:
+            raise ValueError("a transaction with a marker should have at least one line")
+        self._key, self._payment = key, payment
+        self._terms = None if terms is None else _bytes("marker_terms", terms)
+        names = list(dict.fromkeys(line.namespace for line in payment))
+        if namespace is None and len(names) > 1:
+            raise ValueError("the lines are in several namespaces, so marker_namespace should say "
+                             f"which has the marker. Name that of the first line, {names[0]!r}, "
+                             "where release 0.9.0 put it")
+        # A repetition checks only the namespaces of its lines, and would miss a marker elsewhere.
+        home = names[0] if namespace is None else _matching(
+            "marker_namespace", namespace, "|".join(map(re.escape, names)),
+            "the namespace of one of the lines")
+        used = {line.namespace for line in payment if line.record()[2] == _bytes("the marker", key)}
+        if home in used:
+            raise ValueError(f"a line has the key {_shown(key)}, which the marker itself uses")
+        self.lines = [Line.put(home, key, self._value(home), ttl="none", only_new=True),
+                      *(Line.check(name, key, only_new=True)
+                        for name in names if name != home and name not in used)]
+
+    def _value(self, home: str) -> str:
+        """Stored markers and the other library depend on every byte of this. The marker's own
+        namespace has no name here, so that it can be restored under another one."""
+        additions = sorted(f"{'' if line.namespace == home else _quoted(line.namespace)}/"
+                           f"{_quoted(line.record()[2])}/{_addend(line)}"
+                           for line in self._payment if line.operation == "add")
+        kind, text = ("adds", " ".join(additions).encode()) if self._terms is None else \
+            ("terms", self._terms)
+        return f"{kind} {hashlib.sha256(text).hexdigest()[:32]}"
+
+    def confirm(self, sender: _Sender, namespace: str, call: _Call) -> None:
+        """Raises an error unless the key that exists in this namespace shows the payment."""
+        try:
+            found = sender.read(_about("GET", "kv", namespace, self._key, "strong"), call).body
+        except QuorateError as error:
+            raise _recast(error, "unknown", " The marker's key was in use, but could not be read. "
+                                            "Repeat the call with the same marker.") from None
+        own, marker = self._value(namespace).encode(), MARKER.fullmatch(found)
+        if marker and (found == own or marker[2] != own.split()[0]):
+            return
+        what = "is the marker of a different payment" if marker else "has a value that is no marker"
+        raise _error({"type": "marker-conflict", "title": "The marker does not fit this payment",
+                      "detail": f"The key {_shown(self._key)} of namespace {namespace} {what}.",
+                      "do": "Find out from your own records what wrote that key, and whether this "
+                            "payment has been made. Until then, do not send it in any other way."},
+                     409, "unknown")
+
+    def renumbered(self, error: QuorateError) -> QuorateError:
+        """Returns the error with the caller's numbers for the lines."""
+        count = len(self.lines)
+        detail = re.sub(r"^Lines (\d+) and (\d+)", lambda both:
+                        f"Lines {int(both[1]) - count} and {int(both[2]) - count}", error.detail)
+        if detail != error.detail:
+            error = _recast(error, error.outcome, detail=detail)
+        error.line = error.line - count if error.line and error.line > count else None
+        error.idempotency_key = None
+        return error
+
+
+def _addend(line: _Line) -> str:
+    """An amount may be a number or a text."""
+    return _json(line.members.get("by")).decode().strip('"')
+
+
+def _with_marker(sender: _Sender, lines: Iterable[AnyLine], key: Optional[Key],
+                 namespace: Optional[str], terms: Optional[Key], call: _Call,
                  transact: Callable[[Iterable[AnyLine]], List[Any]]) -> List[Any]:
     """The marker names the transaction, and the Idempotency-Key only this call. An older key would
     be replayed even after a restore has undone the transaction."""
-    if marker is None:
+    if key is None:
+        if namespace is not None or terms is not None:
+            raise ValueError("marker_namespace and marker_terms should come with a marker")
         return transact(lines)
     if call.is_key_given:
         raise ValueError("a transaction with a marker should have no idempotency_key: to repeat "
                          "it, give the same marker")
-    rest = iter(_several("lines", lines))
-    if (first := next(rest, None)) is None:
-        raise ValueError("a transaction with a marker should have at least one line")
-    own = Line.put(_members_of(first).get("ns", ""), marker, "", ttl="none", only_new=True)
+    given = list(itertools.islice(_several("lines", lines), TRANSACTION_LINES))
+    marker = _Marker(key, namespace, terms, list(map(_Line, given)))
     call.is_key_given = True  # An earlier call may have taken effect, so an outage proves nothing.
     try:
-        return transact(itertools.chain([own, first], rest))[1:]
+        return transact([*marker.lines, *given])[len(marker.lines):]
     except QuorateError as error:
-        if isinstance(error, ConditionFailed) and error.failed_line is own:
-            return []
-        error.line, error.idempotency_key = error.line and error.line - 1 or None, None
-        raise
+        refused = error.failed_line
+        if not (isinstance(error, ConditionFailed) and any(refused is one for one in marker.lines)):
+            raise marker.renumbered(error) from error.__cause__
     except BaseException as other:
         _note_if_cancelled(other, idempotency_key=None)
         raise
+    marker.confirm(sender, refused.namespace, call)
+    return []

@@ -43,8 +43,9 @@ def _update(sender: _Sender, namespace: str, key: Key,
         raise TypeError(f"function is {_shown(function)}, it should be a function")
     _content(b"", content_type), _ttl(ttl)  # a wrong option must fail before the first request
     read, write = (_about(one, "kv", namespace, key, "strong") for one in ("GET", "PUT"))
-    name = _matching("the idempotency_key of an update", call.key or _new_key(), ".{1,240}",
-                     "at most 240 characters long")
+    name = _matching("the idempotency_key of an update", call.key, ".{1,240}",
+                     "at most 240 characters long") if call.key else \
+        _new_key() + sender.memory([write], False, call).stamp()
     with _failing_as_update(call, name):
         turn, is_done = _close_turns(sender, write, name, call) if call.key else (0, False)
     pause = CONFLICT_MIN
