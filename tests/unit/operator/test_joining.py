@@ -17,7 +17,7 @@ from copies.directory.shelf import name_of
 from joining import (actions, admission, backups, cluster_file, hourly, own_settings, peers, places,
                      steps)
 from joining.cluster_file import ClusterFile, Keys
-from joining.machine import Machine
+from joining.machine import Machine, Notes
 from joining.peers import Peer
 
 FILE = ClusterFile("family", 0, True, ["a"], [], "00" * 32, [Keys.make()])
@@ -32,6 +32,13 @@ class Founding(unittest.TestCase):
                            (A._replace(host="b"), "the same machine"),
                            (B._replace(zone="z"), "a to join again with --zone")):
             self.assertIn(why, steps.why_not_found([A, other]))
+
+    def test_a_founder_that_has_begun_to_wait_goes_on_when_the_file_gets_old(self) -> None:
+        early, late = mock.Mock(notes=Notes()), mock.Mock(notes=Notes())
+        admission._check_founding(early, FILE, False)
+        with mock.patch("time.time", return_value=time.time() + 25 * 3600):
+            admission._check_founding(early, FILE, False)
+            self.assertRaisesRegex(Failure, "--found", admission._check_founding, late, FILE, False)
 
     def test_machines_may_have_the_same_name(self) -> None:
         self.assertEqual([node["name"] for node in steps.first_map([A, B])["nodes"]],

@@ -30,12 +30,13 @@ TEST(only_a_request_that_was_not_sent_counts_as_not_sent)
                                              .authority = "",
                                              .certificate = ""};
     struct quo_text question = {0}, answer = {0};
-    struct quo_etcd_client *client;
+    struct quo_etcd_client *client = NULL;
     char why[200];
 
     fake_etcd_start(&fake);
     fake.lost = 1;
     assert_int_equal(quo_etcd_client_new(&options, &client, why, sizeof why), QUO_OK);
+    QUO_REQUIRE(client != NULL);
     real_getinfo = libcurl.easy_getinfo;
     libcurl.easy_getinfo = getinfo_of_8_7;
     quo_text_add(&question, "{\"key\":\"YQ==\"}");
