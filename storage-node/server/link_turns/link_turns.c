@@ -133,10 +133,7 @@ static void refuse_read(struct quo_server *server, const struct quo_data_request
 {
     QUO_PROBE(LINK_REFUSED);
     quo_count(&server->stats.queue_refused, 1);
-    if (request->is_list)
-        quo_list_refuse_request(server, request->peer, request->id, QUO_BUSY);
-    else
-        quo_reply_status(server, request->peer, request->id, QUO_BUSY);
+    quo_request_refuse(server, request, QUO_BUSY);
 }
 
 /* A read whose turn has come waits again only if the link is in danger, as when values have grown.

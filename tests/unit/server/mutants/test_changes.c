@@ -147,6 +147,27 @@ TEST(lines_come_in_order_of_arrival_and_cost_no_commit)
     expect_keys("f", false);
 }
 
+/* Returns whether a write that has just been acknowledged from memory is in the answer. */
+static bool lists_write_from_memory(const char *key, uint64_t n)
+{
+    (void)ask_changes();
+    assert_true(answered(&h, put(&h, key, n, 0)));
+    send_question();
+    settle(&h);
+    const struct quo_slice lines = last_other(&h)->listed.items;
+    struct quo_line line;
+    size_t at = QUO_CURSOR_SIZE;
+    assert_true(quo_change_line_decode_next(lines, &at, &line));
+    return line.key.len > 0;
+}
+
+TEST(an_answer_waits_for_writes_that_were_acknowledged_from_memory)
+{
+    assert_true(lists_write_from_memory("a", 1));
+    quo_mutant_planted = QUO_MUTANT_LIST_OVERTAKES_ACK;
+    assert_false(lists_write_from_memory("b", 2));
+}
+
 TEST(a_large_group_takes_several_entries)
 {
     char key[QUO_KEY_MAX + 1] = "";

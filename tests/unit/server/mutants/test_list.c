@@ -485,3 +485,19 @@ TEST(it_does_if_it_remembers_that_all_had_theirs)
     quo_mutant_planted = QUO_MUTANT_HOLDINGS_KEEP_VOTE;
     assert_int_equal(list_with_one_vote(), QUO_OK);
 }
+
+/* Returns whether a listing shows a write that has just been acknowledged from memory. */
+static bool shows_write_from_memory(const char *key, uint64_t n)
+{
+    h.partition = PARTITIONS - 1;
+    assert_true(answered(&h, put(&h, key, n, 0)));
+    list(quo_slice(NULL, 0), 10, 0, h.entry.epoch);
+    return strchr(shown(), key[0]) != NULL;
+}
+
+TEST(it_waits_for_writes_that_were_acknowledged_from_memory)
+{
+    assert_true(shows_write_from_memory("a", 1));
+    quo_mutant_planted = QUO_MUTANT_LIST_OVERTAKES_ACK;
+    assert_false(shows_write_from_memory("b", 2));
+}
