@@ -47,7 +47,10 @@ async function answer(request, response) {
         const session = quorate.session(request.headers.cookie?.split('; ')
             .find((one) => one.startsWith(cookie))?.slice(cookie.length));
         const feed = new Feed(session, 'social');
-        const result = JSON.stringify(await ACTIONS[route](feed, parameter) ?? null);
+        const act = async () => ACTIONS[route](feed, parameter);
+        // After a damaged or refused cookie, the second attempt begins a new session.
+        const result = JSON.stringify(await act().catch((error) =>
+            error.slug === 'bad-session-token' ? act() : Promise.reject(error)) ?? null);
         // The answer to a slow read must not replace the cookie of a later write.
         if (request.method !== 'GET' || session.wasReset)
             response.setHeader('Set-Cookie', `${cookie}${session.token}; HttpOnly; SameSite=Lax`);

@@ -16,15 +16,17 @@ const sessionOf = (request) => q.session(/(?:^|; )q=([^;]*)/.exec(request.get('C
 
 app.put('/profile/:name', express.raw({ type: () => true }), (request, response, next) => {
     const user = sessionOf(request), text = Buffer.isBuffer(request.body) ? request.body : '';
-    user.put('social', `profile/${request.params.name}`, text, { level: 'session' })
+    const write = () => user.put('social', `profile/${request.params.name}`, text, { level: 'session' });
+    // After a damaged cookie, the second attempt begins a new session.
+    write().catch((error) => error.slug === 'bad-session-token' ? write() : Promise.reject(error))
         .then(() => response.cookie('q', user.token, { httpOnly: true }).sendStatus(204), next);
 });
 
 app.get('/profile/:name', (request, response, next) => {
     const read = (user) => user.get('social', `profile/${request.params.name}`, { level: 'session' });
     read(sessionOf(request)).catch((error) => {
-        if (error.slug !== 'session-unsatisfied') throw error;
-        // The user's last write may be only on a machine that is gone, so a new session begins.
+        if (!['session-unsatisfied', 'bad-session-token'].includes(error.slug)) throw error;
+        // The cookie is damaged, or needs a machine that is gone, so a new session begins.
         response.clearCookie('q');
         return read(q.session());
     }).then((found) => response.type('text').send(found.text()),

@@ -17,8 +17,13 @@ q = AsyncQuorate(near, fallback=far)
 
 async def write_profile(request: Request) -> Response:
     user, response = q.session(request.cookies.get("q")), Response(status_code=204)
-    await user.put("social", f"profile/{request.path_params['name']}", await request.body(),
-                   level="session")
+    key, text = f"profile/{request.path_params['name']}", await request.body()
+    try:
+        await user.put("social", key, text, level="session")
+    except NotApplied as error:
+        if error.slug != "bad-session-token":
+            raise
+        await user.put("social", key, text, level="session")  # This begins a new session.
     response.set_cookie("q", user.token, httponly=True)
     return response
 
@@ -35,9 +40,9 @@ async def read_profile(request: Request) -> Response:
     try:
         return await show_profile(request.path_params["name"], request.cookies.get("q"))
     except NotApplied as error:
-        if error.slug != "session-unsatisfied":
+        if error.slug not in ("session-unsatisfied", "bad-session-token"):
             raise
-    # The user's last write may be only on a machine that is gone, so a new session begins.
+    # The cookie is damaged, or needs a machine that is gone, so a new session begins.
     response = await show_profile(request.path_params["name"], None)
     response.delete_cookie("q")
     return response

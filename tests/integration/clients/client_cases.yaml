@@ -918,23 +918,31 @@ cases:
     - {repeat: 30, steps: [{get: [cache, $k$turn], level: session, by: $same, gives: $turn}]}
     - {member: [$same, was_reset], gives: false}
 
-  a bad cookie begins a new session:
+  a bad cookie fails one call, and then begins a new session:
     steps:
     - {session: "a\r\nb: ü", as: user}
+    - &refused {put: [cache, $k, y], level: eventual, by: $user, raises: NotApplied, error: {slug: bad-session-token}}
+    - {get: [cache, $k], level: all, raises: NotFound}
     - {put: [cache, $k, x], level: session, by: $user}
     - &reset {member: [$user], gives: {was_reset: true, token: !matches ^A}}
     - &forged {session: !times [80, B], as: user}
+    - *refused
     - {threads: 4, steps: [{put: [cache, $k$n, x], level: eventual, by: $user}]}
     - *reset
     - *forged
+    - {transaction: [*pay], by: $user, raises: NotApplied, error: {slug: bad-session-token}}
     - {transaction: [*pay], by: $user}
     - *reset
     - *forged
+    - {batch: [[{op: get, ns: cache, key: $k, level: session}]], by: $user, gives: [{status: 400}]}
     - {batch: [[{op: get, ns: cache, key: $k, level: session}]], by: $user, gives: [{value: x}]}
     - *reset
     - {session: !joined [!times [100, "BBBBBBBBBBBBBBBBBBBBBBBB."], !times [80, C]], as: user}
+    - {get: [cache, $k], level: session, by: $user, raises: NotApplied, error: {slug: bad-session-token}}
     - {get: [cache, $k], level: session, by: $user, gives: x}
     - *reset
+    - {session: damaged, as: user}
+    - {transaction: [*pay], by: $user, raises: NotApplied, error: {slug: bad-session-token}}
 
   a session knows of its transfers:
     # One replica cannot tell whether it has the transfer, so it must not answer alone.

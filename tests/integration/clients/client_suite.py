@@ -131,6 +131,9 @@ class Suite:
         self.assertIn(b"clock-skew", self.client.request(
             "PUT", "/v1/kv/cache/k", headers={"Session-Token": token}).body)
         user = client.session(token)
+        with self.assertRaises(quorate.NotApplied) as raised:
+            user.put("cache", self.prefix, "x", level="session")
+        self.assertEqual(raised.exception.slug, "bad-session-token")
         user.put("cache", self.prefix, "x", level="session")
         self.assertTrue(user.was_reset)
 

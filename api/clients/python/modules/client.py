@@ -103,7 +103,7 @@ class Quorate:
                  snapshot: Optional[str] = None, timeout: Optional[float] = None,
                  on_receipt: OnReceipt = None) -> List[Optional[Value]]:
         """Returns the values of up to 1,000 keys in their order, with None for a key that has none.
-        Only a snapshot reads them all at the same moment."""
+        They are of one moment in kind cas, at level strong or all, and in a snapshot."""
         request = _Request("POST", _path("kv", namespace) + ":get", {"values": "bytes"},
                            namespace=namespace, ask=_ask(level))
         rows, receipt = _read_many(self._sender, _as_of(snapshot, request), _names("keys", keys),
@@ -529,8 +529,9 @@ class Quorate:
 
 
 class Session(Quorate):
-    """One user's session, from Quorate.session(). If its token is damaged or refused, it begins
-    afresh and sets `was_reset`: reads may then miss what the user wrote before."""
+    """One user's session, from Quorate.session(). If its token is damaged or refused, the first
+    call raises NotApplied (bad-session-token). The session then begins afresh, with `was_reset`
+    set: reads may miss what the user wrote before."""
 
     def __init__(self, client: Quorate, token: Optional[str]) -> None:
         if token is not None and not isinstance(token, str):
@@ -539,7 +540,8 @@ class Session(Quorate):
         tokens = token.split(".", PAGE) if token else []
         is_damaged = not all(re.fullmatch("[A-Za-z0-9_-]{20,256}", one) for one in tokens)
         self._sender = _UserSender(client._sender, [] if is_damaged else tokens)
-        self.was_reset = is_damaged
+        if is_damaged:
+            self._sender.session.note_damaged_token()
 
     @property
     def was_reset(self) -> bool:
