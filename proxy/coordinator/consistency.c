@@ -423,6 +423,15 @@ struct quo_consistency quo_consistency_fitted(struct quo_consistency want,
     return want;
 }
 
+void quo_consistency_lower_page(struct quo_consistency *want, enum quo_level level)
+{
+    want->level = level;
+    want->strong = want->proves_keys = false;
+    want->r = 1;
+    want->w = want->dw = 0;
+    want->fallback = 0;
+}
+
 void quo_consistency_try_strong(struct quo_consistency *want, uint8_t rs, uint8_t ws)
 {
     if (want->fallback == 0) {

@@ -37,7 +37,7 @@ bool quo_put_needs_replica(const struct quo_put *put)
 {
     const struct quo_consistency *want = &put->options.want;
 
-    return want->session.is_on && !want->session.is_passive && !QUO_MUTANT(SESSION_TRUSTS_HINTS);
+    return want->session.is_on && !QUO_MUTANT(SESSION_TRUSTS_HINTS);
 }
 
 enum quo_vote quo_put_vote(const struct quo_put *put, const struct quo_tally *tally)

@@ -4,8 +4,8 @@
  * Of a reply that stops before the end nothing is known past its last key. So the merge ends at the
  * smallest of those, whatever other replies show beyond.
  *
- * A page of many keys is no single moment, and nothing is written back before it is shown. Levels
- * are eventual, session, quorum and all; the others have no meaning here and are refused.
+ * A page of many keys is no single moment, and a scan writes nothing back before it is shown.
+ * Levels are eventual, session, quorum and all; only a listing of keys can also be strong.
  *
  * Pure.
  */
@@ -22,6 +22,18 @@
  * become quorum. What it may fall back to is level eventual. */
 enum quo_status quo_scan_resolve(const struct quo_namespace *ns, const struct quo_ask *ask,
                                  struct quo_consistency *ret, char *why, size_t why_size);
+
+/* The same for a listing of keys, which can be strong, and may have to prove its keys
+ * (api/protocol/statements.md, "Listings that prove their keys"). */
+enum quo_status quo_scan_resolve_listing(const struct quo_namespace *ns, const struct quo_ask *ask,
+                                         struct quo_consistency *ret, char *why, size_t why_size);
+
+/* Returns whether the nodes must include deletes, because the page has to prove absences too. */
+bool quo_scan_proves_deletes(const struct quo_consistency *want);
+/* [R3] Returns whether a page that proves its keys may go by the newest item of a key, which the
+ * `holders` show. `is_disputed` says that another replica shows an older item. */
+bool quo_scan_is_proven(const struct quo_plan *plan, const struct quo_consistency *want,
+                        const struct quo_scan_item *item, quo_members holders, bool is_disputed);
 
 /* [S10] Returns whether a listing reads a key separately if its newest record may hide a write. */
 bool quo_scan_seeks_hidden(const struct quo_namespace *ns, const struct quo_consistency *want);

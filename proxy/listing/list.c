@@ -30,6 +30,7 @@ struct part {
     enum quo_verdict verdict;
     enum quo_status refusal;
     struct quo_receipt receipt;
+    struct quo_version newest;
     struct block *block; /* NULL: nothing was found */
     bool more;
     size_t upto_len;
@@ -43,7 +44,8 @@ struct list {
     const struct quo_namespace *ns;
     struct quo_consistency want;
     uint32_t limit, count, value_max;
-    size_t bytes; /* of the keys and records that were taken */
+    uint32_t unproven; /* So many of the keys still need a read of their own. */
+    size_t bytes;      /* of the keys and records that were taken */
     enum quo_verdict verdict;
     enum quo_status refusal;
     struct quo_receipt receipt;
@@ -137,6 +139,7 @@ static void on_scan(void *context, const struct quo_scan_answer *page)
     part->receipt = page->receipt;
     quo_job_lower(&l->want, &page->receipt);
     part->more = page->more;
+    part->newest = page->newest;
     part->upto_len = quo_slice_copy(part->upto, page->upto).len;
     if (page->verdict == QUO_VERDICT_FOUND && !keep_items(part, page)) {
         part->verdict = QUO_VERDICT_REFUSED;
@@ -150,7 +153,8 @@ static void on_scan(void *context, const struct quo_scan_answer *page)
 
 static bool is_full(const struct list *l)
 {
-    return l->count == l->limit || l->bytes >= QUO_SCAN_PAGE_MAX;
+    return l->count == l->limit || l->bytes >= QUO_SCAN_PAGE_MAX ||
+           l->unproven == QUO_LIST_READS_MAX;
 }
 
 /* Values are too dear to read in vain: how many more partitions the page is likely to hold. */
@@ -231,7 +235,7 @@ static bool take_keys(struct list *l, struct part *part)
             .is_held = (item.flags & QUO_RECORD_INTENT) != 0,
         };
         l->bytes += item.key.len + item.record.len;
-        l->newest = quo_version_max(l->newest, item.version);
+        l->unproven += l->want.proves_keys && (item.flags & QUO_RECORD_INTENT) != 0;
         stand_after(l, item.key);
     }
     return at == block->len;
@@ -258,6 +262,7 @@ static bool take_parts(struct list *l)
         }
         quo_job_beside(&beside, &part->receipt);
         l->has_begun = true;
+        l->newest = quo_version_max(l->newest, part->newest);
         if (!take_keys(l, part)) {
             is_whole = false;
         } else if (part->more) {

@@ -157,8 +157,10 @@ static void on_name_checked(void *context, const struct quo_presence *found)
 
     candidate->verdict = found->verdict;
     candidate->refusal = found->refusal;
-    if (found->verdict == QUO_VERDICT_FOUND || found->verdict == QUO_VERDICT_ABSENT)
+    if (found->verdict == QUO_VERDICT_FOUND || found->verdict == QUO_VERDICT_ABSENT) {
         quo_job_beside(&n->looks, &found->receipt);
+        n->newest = quo_version_max(n->newest, found->receipt.version);
+    }
     n->pending--;
     check_next_names_exist(n);
 }

@@ -4,6 +4,7 @@
 #include "proxy/change/counter.h"
 #include "proxy/collections/sum.h"
 #include "proxy/collections/timeline.h"
+#include "proxy/listing/held.h"
 
 struct presence {
     struct quo_job job;
@@ -102,12 +103,7 @@ static enum quo_status read_timeline_entry(struct presence *p, const struct quo_
 
 static enum quo_status read_counter_value(struct presence *p, const struct quo_consistency *want)
 {
-    const struct quo_request request = {
-        .type = QUO_REQUEST_GET,
-        .ns = p->request.ns,
-        .key = p->request.name,
-        .consistency = *want,
-    };
+    const struct quo_request request = quo_list_make_key_read(p->request.ns, want, p->request.name);
 
     return quo_service_submit(p->job.service, &request, on_counter_value, p, NULL);
 }

@@ -98,8 +98,8 @@ class Hints(ClusterTest):
 
         wait_until(lambda: put().status == 503, 10, "the write is refused")
         self.assertIn(b"send it without Session-Token", put().body)
-        headers["Prefer"] = "session=passive"  # So does a client object that uses no sessions.
-        self.assertEqual(put().status, 204)
+        headers["Prefer"] = "session=passive"  # A session may still come to rely on this write.
+        self.assertEqual(put().status, 503)
         headers.clear()
         self.assertEqual(put().status, 204)
 

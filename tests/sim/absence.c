@@ -89,10 +89,10 @@ static bool can_list(struct absence *a)
     struct quo_list_request list = {.prefix = sim_key(KEY), .limit = 1};
     struct quo_job *job;
     list.ns = quo_map_namespace_by_id(proxy->map, sim_key_namespace(KEY));
-    enum quo_status status = quo_scan_resolve(list.ns, &ask, &list.consistency, NULL, 0);
+    enum quo_status status = quo_scan_resolve_listing(list.ns, &ask, &list.consistency, NULL, 0);
     QUO_REQUIRE(status == QUO_OK);
     quo_session_apply_to_job(&sim->tokens[SESSION], list.ns, &list.consistency);
-    sim->limit[0][KEY] = QUO_MAX(sim->limit[0][KEY], sim->now + 2 * TIMEOUT_MS * SIM_MS);
+    sim_listing_allow_reads(proxy, &list);
     a->is_listed = a->has_page = false;
     status = (sim_chance(&a->rng, 500) ? quo_service_list_sorted : quo_service_list)(
         proxy->service, &list, 0, on_listed, a, &job);

@@ -25,6 +25,7 @@ struct journey {
     enum journey_subject subject;
     struct quo_token *token;
     struct quo_version version; /* This is the newest version of the key that the session knows. */
+    struct quo_version listed;  /* This is the newest one that a listing has shown to it. */
     uint64_t present;           /* The session knows that these items were written. */
     uint64_t gone;              /* It knows that these were deleted. */
     uint64_t doomed;            /* Somebody has tried to delete these. */
@@ -39,5 +40,7 @@ struct journey {
 bool sim_journey_write(struct journey *j, struct sim_process *proxy, enum quo_level level);
 /* Reads all items at level session, and judges the answer. Returns whether there was one. */
 bool sim_journey_read(struct journey *j, struct sim_process *proxy);
+/* The same for a listing of the key, in kind lww. */
+bool sim_journey_list(struct journey *j, struct sim_process *proxy);
 
 #endif

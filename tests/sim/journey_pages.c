@@ -1,9 +1,10 @@
-/* The requests of a journey for a timeline, two merged timelines, a set or a counter. */
+/* The requests of a journey for a timeline, two merged timelines, a set, a counter or a listing. */
 #include "journey.h"
 #include "proxy/collections/merge.h"
 #include "proxy/collections/set.h"
 #include "proxy/collections/sum.h"
 #include "proxy/http/common/session.h"
+#include "proxy/listing/list.h"
 
 #define LIMIT (2 * JOURNEY_STEPS)
 
@@ -190,4 +191,33 @@ bool sim_journey_read(struct journey *j, struct sim_process *proxy)
     quo_session_apply_to_job(j->token, ns, &want);
     sim_note(j->sim, "journey: the session reads through %s", sim_process_name(proxy));
     return await_answer(j, proxy, submit_read(j, proxy->service, ns, want));
+}
+
+static void on_key_listed(void *context, const struct quo_list_answer *page)
+{
+    struct journey *j = context;
+    j->is_answered = true;
+    j->verdict = page->verdict;
+    quo_session_record_listing(j->token, page->verdict, &page->receipt, page->newest);
+    if (page->verdict != QUO_VERDICT_FOUND || (page->count == 0 && page->more))
+        return;
+    if (page->count == 0 || quo_version_compare(page->keys[0].changed, j->version) < 0)
+        sim_violate(j->sim, SIM_CONSISTENCY, SIM_KEYS_MAX, "a session's listing goes back");
+    else
+        j->version = j->listed = page->keys[0].changed;
+}
+
+bool sim_journey_list(struct journey *j, struct sim_process *proxy)
+{
+    const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_SESSION, JOURNEY_TIMEOUT_MS);
+    struct quo_list_request list = {
+        .ns = quo_map_namespace_by_id(proxy->map, 1), .prefix = sim_key(0), .limit = 1};
+    struct quo_job *job;
+    QUO_REQUIRE(quo_scan_resolve_listing(list.ns, &ask, &list.consistency, NULL, 0) == QUO_OK);
+    quo_session_apply_to_job(j->token, list.ns, &list.consistency);
+    sim_listing_allow_reads(proxy, &list);
+    sim_note(j->sim, "journey: the session lists through %s", sim_process_name(proxy));
+    return await_answer(j, proxy,
+                        (sim_chance(&j->rng, 500) ? quo_service_list_sorted : quo_service_list)(
+                            proxy->service, &list, 0, on_key_listed, j, &job));
 }

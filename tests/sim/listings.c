@@ -1,8 +1,8 @@
 /* In one seed out of six, proxies list keys while clients write them, so that nodes build and use
  * their live index under all faults. Each read of a disk is checked, because a quorum would hide
- * most mistakes of a single node. In half of these seeds most listings are strong, and some
- * descend. Each key in the range of a strong page, shown or not, joins the history as a strong
- * read.
+ * most mistakes of a single node. In half of these seeds most listings prove their keys, and some
+ * descend or are unsorted. Each key in the range of a page at level strong or all, shown or not,
+ * joins the history as a strong read. So does each key that a default listing of kind cas shows.
  *
  * After repair, listings and pages of changes must succeed in every seed. */
 #include "proxy/change_feed/changes.h"
@@ -37,10 +37,22 @@ bool sim_lists_strongly(uint64_t seed)
 static bool is_in_range(const struct sim_listing *listing, const struct quo_list_answer *page,
                         struct quo_slice key)
 {
-    return key.len >= listing->prefix.len &&
-           quo_slice_equal(quo_slice(key.data, listing->prefix.len), listing->prefix) &&
-           quo_scan_key_follows(key, listing->after, listing->is_descending) &&
+    if (key.len < listing->prefix.len ||
+        !quo_slice_equal(quo_slice(key.data, listing->prefix.len), listing->prefix))
+        return false;
+    if (!page->is_sorted)
+        return !page->more;
+    return quo_scan_key_follows(key, listing->after, listing->is_descending) &&
            !(page->more && quo_scan_key_follows(key, page->after, listing->is_descending));
+}
+
+static bool is_shown(const struct quo_list_answer *page, uint32_t key)
+{
+    for (uint32_t i = 0; i < page->count; i++) {
+        if (quo_slice_equal(page->keys[i].key, sim_key(key)))
+            return true;
+    }
+    return false;
 }
 
 static int64_t value_in_page(struct sim *sim, const struct quo_list_answer *page, uint32_t key)
@@ -64,17 +76,19 @@ static void judge_page(void *context, const struct quo_list_answer *page)
 {
     const struct sim_listing *listing = context;
     struct sim *sim = sim_world;
-    const uint64_t ret = listing->is_strong ? sim_stamp(sim) : 0;
+    const uint64_t ret = listing->is_final ? sim_stamp(sim) : 0;
 
     if (page->verdict != QUO_VERDICT_FOUND)
         return;
-    for (uint32_t i = 0; i < page->count; i++)
+    for (uint32_t i = 0; i < page->count && page->is_sorted; i++)
         if (!is_in_range(listing, page, page->keys[i].key) ||
             (i > 0 && !quo_scan_key_follows(page->keys[i].key, page->keys[i - 1].key,
                                             listing->is_descending)))
             sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX, "a listing has a key out of place");
-    for (uint32_t key = 0; key < SIM_KEYS_MAX && listing->is_strong; key++) {
-        if (sim_key_namespace(key) != NAMESPACE || !is_in_range(listing, page, sim_key(key)))
+    for (uint32_t key = 0; key < SIM_KEYS_MAX && listing->is_final; key++) {
+        if (sim_key_namespace(key) != NAMESPACE ||
+            !(is_shown(page, key) ||
+              (listing->is_strong && is_in_range(listing, page, sim_key(key)))))
             continue;
         const uint32_t number = sim->listed_count++;
         sim->listed[number] = (struct quo_history_op){.id = SIM_OPS_MAX + 1 + number,
@@ -96,7 +110,7 @@ void sim_listing_allow_reads(const struct sim_process *proxy,
                              const struct quo_list_request *request)
 {
     const bool is_strong = request->consistency.strong;
-    const uint32_t count = is_strong                             ? SIM_KEYS_MAX
+    const uint32_t count = request->consistency.proves_keys      ? SIM_KEYS_MAX
                            : request->ns->kind == QUO_KIND_MIXED ? SIM_KEYS_USER
                                                                  : 0;
     const uint32_t ms =
@@ -118,14 +132,12 @@ void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op)
     const enum manner manner = manner_of(sim->seed);
     struct sim_rng rng;
     struct quo_job *job;
-    char why[256];
 
     if (manner == NEVER_LISTS || sim->healing || ns == NULL ||
         sim->listing_count == SIM_LISTINGS_MAX)
         return;
     sim_rng_seed(&rng, sim->seed ^ op->seen.id << 32);
-    if (!sim_chance(&rng, manner == LISTS_STRONGLY ? 600 : 300) ||
-        quo_scan_resolve(ns, &ask, &request.consistency, NULL, 0) != QUO_OK)
+    if (!sim_chance(&rng, manner == LISTS_STRONGLY ? 600 : 300))
         return;
     request.limit = 1u << sim_below(&rng, 4);
     if (sim_chance(&rng, 300))
@@ -133,17 +145,24 @@ void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op)
     else if (sim_chance(&rng, 300))
         request.prefix = quo_slice(sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER)).data, 1);
     request.is_descending = manner == LISTS_STRONGLY && sim_chance(&rng, 500);
-    ask = quo_ask_of_level(QUO_LEVEL_STRONG, ask.timeout_ms);
-    if (manner == LISTS_STRONGLY && sim_chance(&rng, 800) &&
-        quo_consistency_resolve(ns, &ask, false, &request.consistency, why, sizeof why) != QUO_OK)
+    if (manner == LISTS_STRONGLY && sim_chance(&rng, ns->kind == QUO_KIND_CAS ? 500 : 800))
+        ask = quo_ask_of_level(sim_chance(&rng, 300) ? QUO_LEVEL_ALL : QUO_LEVEL_STRONG,
+                               ask.timeout_ms);
+    if (quo_scan_resolve_listing(ns, &ask, &request.consistency, NULL, 0) != QUO_OK)
         return;
-    const bool is_strong = request.consistency.strong;
+    /* What a page promises follows from the request alone, and not from how it was resolved. */
+    const bool is_final =
+        ask.has_level ||
+        (ns->kind == QUO_KIND_CAS && ns->read_level == QUO_LEVEL_STRONG && ns->read_else == 0);
+    const bool is_sorted = request.is_descending || request.after.len > 0 ||
+                           manner != LISTS_STRONGLY || ask.level == QUO_LEVEL_STRONG ||
+                           sim_chance(&rng, 300);
     struct sim_listing *listing = &sim->listings[sim->listing_count++];
-    *listing = (struct sim_listing){request.prefix, request.after, request.is_descending, is_strong,
-                                    is_strong ? sim_stamp(sim) : 0};
+    *listing = (struct sim_listing){request.prefix, request.after, request.is_descending,
+                                    ask.has_level,  is_final,      is_final ? sim_stamp(sim) : 0};
     sim_listing_allow_reads(proxy, &request);
-    (void)quo_service_list_sorted(proxy->service, &request, is_strong ? VALUE_MAX : 0, judge_page,
-                                  listing, &job);
+    (void)(is_sorted ? quo_service_list_sorted : quo_service_list)(
+        proxy->service, &request, is_final ? VALUE_MAX : 0, judge_page, listing, &job);
 }
 
 static struct {

@@ -236,7 +236,7 @@ static void on_sum(void *context, const struct quo_sum_answer *sum)
 static enum quo_status submit_batch(struct write *w, const struct quo_request *first)
 {
     struct quo_request lines[2] = {*first, *first};
-    const struct quo_atomic_request batch = {lines, 2, TIMEOUT_MS, id_of(w), 1u << 8};
+    const struct quo_atomic_request batch = {lines, 2, TIMEOUT_MS, false, id_of(w), 1u << 8};
     struct quo_job *job;
 
     lines[0].write.has_opid = false;

@@ -285,8 +285,8 @@ static struct quo_opid id_of(uint64_t number)
 static enum quo_status submit_order(struct write *w, const struct quo_request *item)
 {
     struct quo_request lines[3];
-    struct quo_atomic_request order = {lines, 3, SHOP_TIMEOUT_MS, id_of((uint64_t)value_of(w)),
-                                       (uint64_t)value_of(w) << 8};
+    struct quo_atomic_request order = {
+        lines, 3, SHOP_TIMEOUT_MS, false, id_of((uint64_t)value_of(w)), (uint64_t)value_of(w) << 8};
     const struct quo_namespace *ns =
         quo_map_namespace_by_id(w->call.proxy->map, w->account_shop == SHOP_WIDE ? SIM_WIDE_ID : 1);
     const bool is_full = shop_seems_full(sim_world, w->tries > 1);

@@ -101,7 +101,7 @@ static void list_key(struct splits *s)
                                         quo_map_namespace_by_id(proxy->map, sim_key_namespace(KEY)),
                                     .prefix = sim_key(KEY),
                                     .limit = 1};
-    enum quo_status status = quo_scan_resolve(list.ns, &ask, &list.consistency, NULL, 0);
+    enum quo_status status = quo_scan_resolve_listing(list.ns, &ask, &list.consistency, NULL, 0);
     QUO_REQUIRE(status == QUO_OK);
     quo_token_add(&token, quo_token_key(list.ns->id, list.prefix), s->put->acked.version, false, 0);
     quo_session_apply_to_job(&token, list.ns, &list.consistency);

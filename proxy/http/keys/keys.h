@@ -1,5 +1,5 @@
 /* Keys and counters: request.c and counter.c parse, keys.c begins, answer.c answers. many.c
- * begins and answers the reads of many names. */
+ * begins and answers the reads of many names, and many_read.c runs them. */
 #ifndef QUORATE_HTTP_KEYS_KEYS_H
 #define QUORATE_HTTP_KEYS_KEYS_H
 

@@ -2,8 +2,9 @@
 #include "tests/unit/service/collection_world.h"
 
 #include "proxy/http/common/session.h"
+#include "proxy/listing/names.h"
 #include "proxy/service/state.h"
-#include "quorate/testpoints.h"
+#include "tests/unit/service/mutants/needed.h"
 
 #define HOME 0 /* This node is in the zone of the session's proxy. */
 #define STRANGER 1
@@ -14,6 +15,7 @@ static struct quo_shared_reports reports;
 static struct quo_service *service;
 static struct quo_token token;
 static struct cw_page page;
+static uint32_t page_limit;
 
 static int setup(void **state)
 {
@@ -27,6 +29,7 @@ static int setup(void **state)
     world_start(&w, 0, 0);
     service = w.services[0].service;
     token = (struct quo_token){0};
+    page_limit = 500;
     return 0;
 }
 
@@ -69,7 +72,7 @@ static void begin_page(uint32_t distance_us)
 {
     struct quo_page_request request = {.ns = w.map.namespaces,
                                        .name = quo_slice_of("t"),
-                                       .limit = 500,
+                                       .limit = page_limit,
                                        .consistency = cw_want(&w, QUO_LEVEL_SESSION, false)};
 
     set_distance(distance_us);
@@ -139,6 +142,76 @@ TEST(with_a_near_quorum_a_page_is_firm_when_it_is_answered)
     append_posts(1, true);
     read_page(100);
     assert_true(quo_token_is_weak(&token));
+}
+
+static void delete_new_post(void)
+{
+    struct cw_appended appended;
+    struct kept_answer deleted = {.calls = 0};
+    struct quo_job *job;
+
+    cw_append(&w, STRANGER, "post", 0, QUO_LEVEL_ALL, &appended);
+    world_run(&w);
+    const struct quo_entry_request request = {.is_delete = true,
+                                              .ns = w.map.namespaces,
+                                              .name = quo_slice_of("t"),
+                                              .id = appended.id,
+                                              .consistency = cw_want(&w, QUO_LEVEL_ALL, true)};
+    assert_int_equal(quo_service_get_or_delete_entry(w.services[STRANGER].service, &request,
+                                                     keep_answer, &deleted, &job),
+                     QUO_OK);
+    world_run(&w);
+    assert_int_equal(deleted.calls, 1);
+}
+
+static bool is_new_session_weak_after_page(void)
+{
+    token = (struct quo_token){0};
+    page_limit = 1;
+    read_page(100);
+    assert_int_equal(page.receipt.replies, 2);
+    return quo_token_is_weak(&token);
+}
+
+TEST(a_quorum_that_leaves_deletes_out_becomes_the_holders)
+{
+    for (int i = 0; i < 300; i++)
+        delete_new_post();
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_QUORUM_LEAVES_OUT_FIRMLY, is_new_session_weak_after_page());
+}
+
+static void on_names(void *context, const struct quo_list_answer *names)
+{
+    (void)context;
+    page.calls++;
+    page.verdict = names->verdict;
+    page.receipt = names->receipt;
+}
+
+static bool is_new_session_weak_after_names(void)
+{
+    const struct quo_list_request request = {.ns = w.map.namespaces,
+                                             .collection = QUO_COLLECTION_TIMELINE,
+                                             .limit = 10,
+                                             .consistency = cw_want(&w, QUO_LEVEL_SESSION, false)};
+
+    token = (struct quo_token){0};
+    page.calls = 0;
+    assert_int_equal(
+        quo_service_list_collection_names(service, &request, on_names, NULL, &page.job), QUO_OK);
+    await_page();
+    return quo_token_is_weak(&token);
+}
+
+TEST(nodes_that_list_names_become_the_holders_unless_all_have_answered)
+{
+    delete_new_post();
+    assert_false(is_new_session_weak_after_names());
+    lose_node(2);
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_NAMES_LEFT_OUT_FIRMLY, is_new_session_weak_after_names());
+    /* The session can still do without the node that is down. */
+    assert_true(is_new_session_weak_after_names());
+    read_page(100);
 }
 
 TEST(a_page_does_without_a_home_that_is_silent)
