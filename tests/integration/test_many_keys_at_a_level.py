@@ -102,7 +102,7 @@ class Listings(ClusterTest):
             first.kill()
             if level == "session":
                 others[1].start()
-            wait_until(lambda: self.client.get("none", "level=quorum").status == 404, 30, "a quorum")
+            wait_until(lambda: self.client.get("none", "level=quorum").status == 404, 30, "quorum")
             self.assertEqual(self.list_all("level=session", headers), shown)
             first.start()
             self.cluster.wait_for_links()

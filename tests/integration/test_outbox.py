@@ -8,7 +8,8 @@ from chance import drawn
 from cluster import ClusterTest
 
 CHANCE = drawn("outbox")
-LEVELS = ("all", "quorum", "eventual")
+EVERY_NODE = "r=3"  # Level all would have to read the deletes.
+LEVELS = (EVERY_NODE, "", "level=quorum", "level=eventual")
 
 
 class Outbox(ClusterTest):
@@ -30,13 +31,13 @@ class Outbox(ClusterTest):
     def skipped_by_listing(self, keys, level):
         before = self.skipped()
         answer = self.client.request(
-            "GET", f"/v1/kv/{self.namespace}?prefix={self.prefix}&level={level}&timeout=20s")
+            "GET", f"/v1/kv/{self.namespace}?prefix={self.prefix}&timeout=20s&{level}")
         self.assertEqual([key["key"] for key in answer.json["keys"]], keys)
         self.assertIsNone(answer.json["cursor"])
         return self.skipped() - before
 
     def test_ten_times_as_many_tombstones_cost_nothing(self):
-        self.assertEqual(self.skipped_by_listing([], "all"), 0)
+        self.assertEqual(self.skipped_by_listing([], EVERY_NODE), 0)
         for count in (300, 3000):
             delivered, waiting = self.names(count), self.names(10)
             self.write("put", delivered[:100])
@@ -49,14 +50,20 @@ class Outbox(ClusterTest):
 
     def test_a_restarted_node_reads_them_once(self):
         self.write("delete", self.names(500))
-        self.assertEqual(self.skipped_by_listing([], "all"), 3 * 500)
+        self.assertEqual(self.skipped_by_listing([], EVERY_NODE), 3 * 500)
         self.cluster.nodes[0].terminate()
         self.cluster.nodes[0].start()
         self.cluster.wait_for_links()
         waiting = self.names(10)
         self.write("put", waiting)
-        self.assertEqual(self.skipped_by_listing(waiting, "all"), 500)
-        self.assertEqual(self.skipped_by_listing(waiting, "all"), 0)
+        self.assertEqual(self.skipped_by_listing(waiting, EVERY_NODE), 500)
+        self.assertEqual(self.skipped_by_listing(waiting, EVERY_NODE), 0)
+
+
+class OutboxOfKindCas(Outbox):
+    """Its default listing proves the keys that it shows, and must still skip the deletes."""
+
+    namespace = "bank"
 
 
 if __name__ == "__main__":
