@@ -67,6 +67,16 @@ class Order(BatchTest):
 
         in_threads(write, 4)
 
+    def test_additions_with_bounds_take_their_turns(self):
+        """Each withdrawal needs the deposit before it, so it must not begin beside that."""
+        lines = [self.line("add", ns="bank", **members)
+                 for _ in range(20) for members in ({"by": 5}, {"by": -5, "min": 0})]
+        before = self.count("quorate_node_accepts_total", self.cluster.nodes)
+        answers, _ = self.lines(*lines)
+        self.assertEqual([one["document"]["value"] for one in answers], 20 * [5, 0])
+        accepts = self.count("quorate_node_accepts_total", self.cluster.nodes) - before
+        self.assertGreaterEqual(accepts, 2 * len(lines))
+
     def test_a_line_sees_the_earlier_lines_of_its_session(self):
         token = self.client.put(self.prefix, b"before", "level=session").headers["Session-Token"]
         session = {"level": "session", "session_token": token}
