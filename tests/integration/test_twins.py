@@ -4,6 +4,7 @@
 (api/protocol/hashes.md)."""
 import base64
 import ctypes
+import hashlib
 import json
 import struct
 import unittest
@@ -24,6 +25,16 @@ AUDIT_SEED, NAMESPACE_STEP = 0x6175646974, 0x9e3779b97f4a7c15
 
 def hash_of(name, seed, function=XXHASH.XXH3_64bits_withSeed):
     return function(name, ctypes.c_size_t(len(name)), ctypes.c_uint64(seed))
+
+
+class Hash128(ctypes.Structure):
+    _fields_ = [("low", ctypes.c_uint64), ("high", ctypes.c_uint64)]
+
+
+def hash_128(data):
+    XXHASH.XXH3_128bits.restype = Hash128
+    found = XXHASH.XXH3_128bits(data, ctypes.c_size_t(len(data)))
+    return f"{found.high:016x}{found.low:016x}"
 
 
 def twins(count, seed, tail=b""):
@@ -83,6 +94,19 @@ class Twins(BatchTest):
         self.assertEqual(session.get(key, "level=strong", "default").body, b"new")
         self.assertEqual(other.get(key, namespace="default").body, b"new")
         self.assert_no_alarm()
+
+    def test_the_etag_of_a_set_depends_on_the_sha256_of_its_elements(self):
+        """Writers choose the elements, so these must not reach XXH3 as they are."""
+        path = f"/v1/sets/social/{self.prefix}"
+        tags = []
+        for tail in "aaaaaaaa", "bbbbbbbb":
+            body = json.dumps({"elements": [f"element-{tail}"]})
+            self.client.request("POST", f"{path}:add?level=all", body)
+            tags.append(self.client.request("GET", path).headers["ETag"])
+            self.client.request("POST", f"{path}:remove?level=all", body)
+            page = struct.pack(">H", 16) + f"element-{tail}".encode()
+            self.assertEqual(tags[-1], f'"{hash_128(bytes(1) + hashlib.sha256(page).digest())}"')
+        self.assertNotEqual(*tags)
 
     def test_twins_raise_no_alarm(self):
         key, twin = next(pair for pair in (twins(2, AUDIT_SEED, b"%d" % n) for n in range(10_000))
