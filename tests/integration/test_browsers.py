@@ -72,6 +72,18 @@ class Pages(ClusterTest):
     options = {"nodes": 1,
                "proxy_settings": f'loops = 1; cors_origins = "http://localhost:3000, {APP}";'}
 
+    def test_what_would_count_twice_needs_an_idempotency_key(self):
+        page, timeline = Page(self.client, APP), f"/v1/timelines/social/{self.prefix}"
+        for path, status in ((f"/v1/counters/bank/{self.prefix}:add", 200), (timeline, 201),
+                             (f"/v1/counters/social/{self.prefix}:add", 204)):
+            self.assertEqual(page.fetch("POST", path, b'{"by":1}')[0], 428, path)
+            self.assertEqual(page.fetch("POST", path, b'{"by":1}', new_key())[0], status, path)
+        self.assertEqual(page.fetch("POST", f"{timeline}?level=all&else=eventual", b"x")[0], 201)
+        line = {"op": "add", "ns": "bank", "key": self.prefix, "by": 1}
+        body = "".join(json.dumps(one) + "\n" for one in (line, {**line, "idempotency-key": "k"}))
+        refused, done, _ = map(json.loads, page.fetch("POST", "/v1/batch", body)[2].splitlines())
+        self.assertEqual((refused["status"], done["document"]["value"]), (428, 2))
+
     def test_a_page_that_is_let_in(self):
         page = Page(self.client, APP)
         path = self.target(self.prefix, "level=session")

@@ -7,7 +7,7 @@ import random
 import unittest
 import urllib.parse
 
-from client import curl
+from client import curl, new_key
 from cluster import ClusterTest
 
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}  # curl -d, and most libraries' default
@@ -310,9 +310,10 @@ class Browsers(Clients):
     def test_without_tls_the_origin_tells(self):
         own = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
         for origin, status in ((own, 201), ("http://evil.example", 403), ("null", 403)):
-            answer = self.post(self.path("timelines"), b"x", Origin=origin)
+            answer = self.post(self.path("timelines"), b"x", Origin=origin, **new_key())
             self.assertEqual(answer.status, status, answer)
         status, _, _ = curl("--http2-prior-knowledge", "-H", f"Origin: {own}", "-d", "x",
+                            "-H", f'Idempotency-Key: "{self.prefix}"',
                             own + urllib.parse.quote(self.path("timelines")))
         self.assertEqual(status, 201)
 
