@@ -848,11 +848,21 @@ cases:
 
   strong writes after eventual ones:
     # The key no longer knows of earlier writes then, and refuses an Idempotency-Key.
+    in: [Python, Node]
     steps:
     - {put: [default, $k, "0"], level: "w=3;dw=1"}
     - {add: [default, $k, 5], gives: 5}
     - {put: [default, "${k}b", "0"], level: "w=3;dw=1"}
     - {batch: [[{op: add, ns: default, key: "${k}b", by: 5}]], gives: [{document: {value: 5}}]}
+
+  a browser adds nothing without a key:
+    in: [Browser]
+    steps:
+    - {put: [default, $k, "0"], level: strong}
+    - {put: [default, $k, "0"], level: "w=3;dw=1"}
+    - {add: [default, $k, 5], raises: QuorateError, error: {slug: history-lost}}
+    - {batch: [[{op: add, ns: default, key: $k, by: 5}]], gives: [{status: 409}]}
+    - {counter: [default, $k], gives: 0}
 
   # Sessions
 
