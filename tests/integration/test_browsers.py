@@ -83,6 +83,10 @@ class Pages(ClusterTest):
         body = "".join(json.dumps(one) + "\n" for one in (line, {**line, "idempotency-key": "k"}))
         refused, done, _ = map(json.loads, page.fetch("POST", "/v1/batch", body)[2].splitlines())
         self.assertEqual((refused["status"], done["document"]["value"]), (428, 2))
+        safe = {"If-Match": done["etag"]}
+        for status in 200, 412:
+            self.assertEqual(page.fetch("POST", f"/v1/counters/bank/{self.prefix}:add",
+                                        b'{"by":1}', safe)[0], status)
 
     def test_a_page_that_is_let_in(self):
         page = Page(self.client, APP)

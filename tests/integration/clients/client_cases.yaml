@@ -860,7 +860,7 @@ cases:
     steps:
     - {put: [default, $k, "0"], level: strong}
     - {put: [default, $k, "0"], level: "w=3;dw=1"}
-    - {add: [default, $k, 5], raises: QuorateError, error: {slug: history-lost}}
+    - {add: [default, $k, 5], raises: OutcomeUnknown, error: {slug: history-lost}}
     - {batch: [[{op: add, ns: default, key: $k, by: 5}]], gives: [{status: 409}]}
     - {counter: [default, $k], gives: 0}
 
