@@ -111,8 +111,9 @@ class Decisions(unittest.TestCase):
                 self.assertEqual((package.returncode, [one for one in (OFF, NONE) if one in
                                                        package.stderr]),
                                  (1, [lack]) if lack else (0, []), package.stderr)
-                for options in [["--check"], []] if lack else [["--check"]]:
-                    ran = run(BIN / f"quorate-{role}", "--config", path, *options, **variables)
+                for option in ["--check", ""] if lack else ["--check"]:
+                    ran = run(BIN / f"quorate-{role}", "--config", path, *option.split(),
+                              **variables)
                     self.assertEqual(ran.returncode, int(bool(lack)), ran.stderr)
                     self.assertIn({OFF: 'or to "off"', NONE: 'or to "none"', "": ""}[lack],
                                   ran.stderr)

@@ -67,7 +67,10 @@ class Page(Site):
         self.assertIn("The data in /var/lib/quorate stays", says)
         self.type(0, "systemctl is-active quorate-node@5", fails=True)
         self.type(0, "dpkg --purge quorate-node && test -e /var/lib/quorate/IDENTITY")
-        self.type(0, "apt install ./quorate-node*.deb && systemctl is-active quorate-node")
+        # The purge has taken the settings for encrypted links, and the node must not run without.
+        self.type(0, "apt install ./quorate-node*.deb && ! systemctl is-active quorate-node")
+        self.type(0, "sed -i 's/^#cluster/cluster/' /etc/quorate/node.conf && "
+                     "systemctl restart quorate-node && systemctl is-active quorate-node")
         # What only the operator can delete is told, once nothing uses it any more.
         self.assertNotIn("private keys", says)
         says = self.type(0, f"apt purge {SERVICES}")
