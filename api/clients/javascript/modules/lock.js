@@ -107,10 +107,6 @@ export class Lease {
                 if (!(error instanceof QuorateError))
                     throw error;
                 error.idempotencyKey = ownKey ?? error.idempotencyKey;
-                // Proxies up to 0.8.0 ignore the preference, so the earlier write may be this one.
-                if (error.slug === 'idempotency-key-reused' && call.doubt &&
-                    error.earlierOutcome !== 'not-applied')
-                    throw recast(error, 'unknown');
                 if (error.earlierOutcome === 'not-applied' && error.failedLine === check) {
                     error.earlierOutcome = 'unknown';
                     error.remedy = 'Find out by reading its keys, before you use a new Idempotency-Key.';

@@ -99,10 +99,6 @@ class _Lease:
             except QuorateError as last:
                 error = last
             error.idempotency_key = own_key or error.idempotency_key
-            if error.slug == "idempotency-key-reused" and call.doubt and \
-                    error.earlier_outcome != "not-applied":
-                # Proxies up to 0.8.0 ignore the preference, so the earlier write may be this one.
-                raise _recast(error, "unknown")
             if error.earlier_outcome == "not-applied" and error.failed_line is check:
                 error.earlier_outcome = "unknown"
                 error.remedy = "Find out by reading its keys, before you use a new Idempotency-Key."

@@ -25,9 +25,8 @@ class _Part(Protocol):
 @dataclasses.dataclass
 class _Request:
     """An HTTP request. `namespace` is set if it takes a level and session tokens, and `is_timed` if
-    it has no namespace but takes a timeout. It waits up to `wait` seconds for a change. With
-    `is_for_token`, any answer that carries a session token counts as success. An atomic batch
-    has no namespace, but takes tokens: it `joins` the session by reading this namespace and key.
+    it has no namespace but takes a timeout. It waits up to `wait` seconds for a change. An atomic
+    batch has no namespace, but takes tokens: it `joins` the session of its first line's namespace.
     `has_keys` marks a batch in which every write has its own Idempotency-Key. `names` are those in
     the body of a read of several, and `lines` those of a transaction."""
 
@@ -41,9 +40,8 @@ class _Request:
     is_write: bool = False
     is_timed: bool = False
     wait: float = 0
-    is_for_token: bool = False
     has_keys: bool = False
-    joins: Optional[Tuple[str, object]] = None
+    joins: str = ""
     names: Optional[List[str]] = None
     lines: Sequence[_Part] = ()
 
