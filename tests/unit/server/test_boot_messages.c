@@ -103,6 +103,37 @@ TEST(a_peer_that_connects_late_gets_as_much_time_to_answer_but_only_once)
     assert_false(voting_status().asks);
 }
 
+TEST(a_slow_disk_takes_nothing_from_the_time_to_answer)
+{
+    boot_node();
+    assert_int_equal(try_start(), QUO_OK);
+    set_link(THIRD, true);
+    /* The first commit ends only when the tasks run, and these turns leave them out. */
+    for (int turns = 0; turns < 3; turns++) {
+        quo_server_end_turn(h.server);
+        assert_true(voting_status().asks);
+        h.mono_us += QUO_BOOT_ASK_MS * MS;
+    }
+    assert_int_equal(SENT(THIRD, BOOT), 1);
+    pass_us(QUO_BOOT_ASK_MS * MS - 1);
+    assert_true(voting_status().asks);
+    pass_us(1);
+    assert_false(voting_status().asks);
+}
+
+TEST(a_node_that_cannot_store_its_boot_still_answers_reads)
+{
+    boot_node();
+    FAULTS(.commit_in = 1, .commit_status = QUO_DISK_FULL);
+    boot_node();
+    assert_true(voting_status().asks);
+    assert_true(quo_boot_is_none(voting_status().boot));
+    quo_server_end_turn(h.server);
+    h.mono_us += QUO_BOOT_ASK_MS * MS;
+    quo_server_end_turn(h.server);
+    assert_false(voting_status().asks);
+}
+
 TEST(later_numbers_of_busy_peers_cost_one_commit_a_second_together)
 {
     boot_node();
