@@ -9,6 +9,7 @@ import unittest
 from typing import Any
 
 from cluster import ClusterTest, Threads, wait_until
+from security.access import TOKENS, AccessTest, bearer, identity
 from traffic.batches import AtomicTest, add
 
 
@@ -61,6 +62,32 @@ class MultiGets(AtomicTest):
             "POST", "/v1/counters/bank:get",
             json.dumps({"names": [self.prefix + "a", self.prefix + "b"]})))
         self.assertEqual(self.cluster.proxies[0].metric("quo_atomic_reads_looks_total"), before)
+
+
+class Readers(AccessTest):
+    def test_a_token_that_may_only_read_gets_through_on_busy_keys(self) -> None:
+        self.guard(identity("reader", 'read = "bank";'), identity("writer", 'write = "bank";'),
+                   identity("watcher", "watch = true;"))
+        body, is_over = json.dumps({"names": ["busy", "quiet"]}), threading.Event()
+
+        def write(_: int) -> None:
+            client = self.cluster.client()
+            while not is_over.is_set():
+                client.put("busy", b"1", "timeout=20s", "bank", headers=bearer(TOKENS["writer"]))
+
+        def has_held_keys() -> bool:
+            answer = self.client.request("POST", "/v1/kv/bank:get?timeout=20s", body,
+                                         bearer(TOKENS["reader"]))
+            self.assertEqual(answer.status, 200, answer)
+            metrics = self.client.request("GET", "/metrics", headers=bearer(TOKENS["watcher"]))
+            return b"\nquo_atomic_reads_total 0\n" not in metrics.body
+
+        self.assertFalse(has_held_keys())
+        with Threads(write, 3):
+            try:
+                wait_until(has_held_keys, 60, "a multi-get meets a write")
+            finally:
+                is_over.set()
 
 
 class Listings(ClusterTest):
