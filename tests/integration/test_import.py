@@ -126,6 +126,29 @@ class Import(unittest.TestCase):
             self.assertIn(said, self.take(data, status=1, from_pipe=True))
         self.assertEqual(self.client.get("array").body, b"6")
 
+    def test_remaining_additions_are_not_continued_late(self) -> None:
+        self.client.put("late", b"0")
+        refused = line("add", "late", by=5, level="most")
+        said = self.take(GOOD + b"\n" + refused, status=1, from_pipe=True)
+        with open(re.findall(r"quorate import default (\S+)", said)[0], "rb") as file:
+            saved = file.read().replace(b"most", b"quorum")
+        key, _, made = json.loads(saved)["idempotency-key"].rpartition("-")
+        for end in f"-{int(made) - 600}", "":
+            old = saved.replace(f"{key}-{made}".encode(), f"{key}{end}".encode())
+            self.assertIn("--allow-recount", self.take(old, status=1))
+        for _ in range(2):
+            self.take(saved)
+        self.assertEqual(self.client.get("late").body, b"5")
+        self.take(old, options=["--allow-recount"])
+        self.assertEqual(self.client.get("late").body, b"10")
+
+    def test_a_name_that_has_lost_its_zeros_is_no_new_booking(self) -> None:
+        for name, amount, status in ("007", 5, 0), ("7", 5, 1), ("07", 5, 1), ("7", 6, 0):
+            said = self.take(f"booking,account,amount\n{name},zeros,{amount}\n".encode(), "bank",
+                             status, options=[*BOOK, "--markers=zeros paid/"])
+            self.assertEqual("seems to be the booking 007" in said, bool(status))
+        self.assertEqual(self.client.get("zeros", namespace="bank").body, b"11")
+
     def test_a_failed_export_is_refused(self) -> None:
         failed = run_command(self.cluster.proxies[0], "export", "unknown", status=2,
                              text=False).stdout

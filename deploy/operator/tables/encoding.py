@@ -30,11 +30,27 @@ def choose_encoding(begin: bytes, where: str, said: Optional[str]) -> str:
     return marked or said
 
 
+def _is_plainly_utf8(file: IO[bytes]) -> bool:
+    """Returns whether the rest of the file is valid UTF-8, and more than ASCII."""
+    blocks = iter(lambda: file.read(io.DEFAULT_BUFFER_SIZE), b"")
+    try:
+        return False in {text.isascii() for text in codecs.iterdecode(blocks, "utf-8")}
+    except UnicodeError:
+        return False
+
+
 def open_text(file: IO[bytes], where: str, said: Optional[str]) -> io.TextIOWrapper:
     """`file` has to be seekable. Read the result inside `decoding`."""
     start, begin = file.tell(), file.read(3)
+    encoding = choose_encoding(begin, where, said)
     file.seek(start)
-    return io.TextIOWrapper(file, choose_encoding(begin, where, said), newline="")
+    # Most other encodings decode any bytes, so they would garble the keys without an error.
+    if not codecs.lookup(encoding).name.startswith("utf-") and _is_plainly_utf8(file):
+        raise Failure(f"{where} is UTF-8, and would be read wrongly as {printable(encoding)}\n"
+                      "  What to do: leave out --encoding. If the file really has that encoding, "
+                      "also convert it to UTF-8 with iconv.")
+    file.seek(start)
+    return io.TextIOWrapper(file, encoding, newline="")
 
 
 @contextlib.contextmanager

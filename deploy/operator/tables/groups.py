@@ -64,6 +64,11 @@ class Groups:
                 "check that the file is complete. If debits have no sign, use --side or "
                 "--subtract. If money is meant to come in or go out, add --allow-unbalanced")
 
+    def are_all_balanced(self) -> bool:
+        """Requires that all rows were added."""
+        self._note_sum()
+        return self._most_rows > 1 and not self._unbalanced
+
     def check_balance(self) -> bool:
         """Requires that all rows were added. Raises Fault for a booking that has to add up to 0 and
         does not. Returns whether the last one has several rows that do."""

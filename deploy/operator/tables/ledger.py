@@ -4,16 +4,22 @@ import shlex
 from typing import Callable, Dict, List, Optional, Set
 
 from cluster.client import Misuse, printable
-from tables.amounts import Amount, is_blank, read_amount
+from tables.amounts import CURRENCY, Amount, is_blank, read_amount
+from tables.currencies import Currencies
 from tables.faults import Fault, quoted
 from tables.options import Options
 from tables.rules import AMOUNT_MAX
 
 # These words only raise a doubt. An option always has to say what they mean.
 DEBIT = re.compile(r"(d[eé]bit[os]?|debet|debe|dr|db|dbit|soll|af|withdraw(als?|n)|outflow|"
-                   r"(paid|money) out)([ _]?(amount|amt\.?))?( ?\(.*\))?", re.I)
+                   r"belastung|(paid|money) out)([ _]?(amount|amt\.?))?"
+                   rf"( ?\(.*\)|[ _](in )?({CURRENCY}))?", re.I)
+SIDES = re.compile(r"(d[eé]bit|soll|dr|af)\W?(or )?(cr[eé]dit|haben|cr|bij)\b.*|"
+                   r"(cr[eé]dit|cr)\W?(or )?(d[eé]bit|dr)\b.*|d/c|c/d|s/h|cdtdbtind", re.I)
 LETTERS = ({"d"}, {"d", "c"}, {"d", "k"}, {"d", "h"}, {"s", "h"}, {"-", "+"})
-OTHERWISE = "; if there are no debits, add --side none"
+DEBIT_LETTERS = {"d", "s", "-"}
+CREDITS = {"c", "cr", "crdt", "credit", "crédit", "h", "haben", "bij", "+"}
+OTHERWISE = "; if the signs are right as they are, add --side none"
 
 
 class Ledger:
@@ -32,10 +38,13 @@ class Ledger:
             raise Misuse("--add, --subtract and --side have to name different columns")
         self._currency = ""
         self._signs: Set[str] = set()
-        # As long as no row is a debit, these gather what suggests that some should be.
-        self._has_debits = bool(options.side or options.subtract)
+        self._currencies = Currencies([] if options.has_one_currency else names)
+        # Unless an option tells debits from credits, these gather what suggests that it should.
+        self._knows_sides = bool(options.side or options.subtract)
+        self._has_negatives = False
         self._doubt: Optional[Fault] = None
-        self._words: Dict[int, Set[str]] = {}
+        self._words: Dict[int, Set[str]] = {}  # the first few of each column
+        self._credited: Dict[int, Set[str]] = {}  # the same, in rows with a positive amount
 
     def describe(self) -> str:
         def columns(places: List[int]) -> str:
@@ -45,7 +54,7 @@ class Ledger:
             f", to subtract in {columns(self._subtracted)}" if self._subtracted else "") + (
             f", their sides in {columns([self._side])}" if self._side is not None else "")
 
-    def read(self, texts: List[str]) -> int:
+    def read(self, key: str, texts: List[str]) -> int:
         """Returns a row's amount in the smallest unit, or raises Fault."""
         values = [self._read_cell(place, texts[place])
                   for place in self._added + self._subtracted if not is_blank(texts[place])]
@@ -57,9 +66,11 @@ class Ledger:
             raise Fault("its amounts add up to more than 64 bits can hold", "correct them")
         if total and self._side is not None:
             total *= self._read_side(texts[self._side])
-        self._has_debits |= total < 0
-        if not self._has_debits and not self._doubt:
-            self._look_for_debits(texts)
+        self._has_negatives |= total < 0
+        if total:
+            self._currencies.add(key, texts)
+        if not self._knows_sides and not self._doubt:
+            self._look_for_debits(texts, total)
         return total
 
     def _read_cell(self, place: int, text: str) -> int:
@@ -98,26 +109,33 @@ class Ledger:
 
     def _doubt_side(self, place: int, words: str) -> Fault:
         name = printable(self._names[place])
-        return Fault(f"no amount is negative, but the column {name} has {words}, as if it marked "
-                     "debits", "give its words for debits and credits, as in --side "
+        return Fault(f"the column {name} has {words}, as if it marked debits that have no minus "
+                     "sign", "give its words for debits and credits, as in --side "
                      + shlex.quote(f"{name}=D,C") + OTHERWISE)
 
-    def _look_for_debits(self, texts: List[str]) -> None:
+    def _look_for_debits(self, texts: List[str], total: int) -> None:
+        """A negative amount may be a reversal, so it does not vouch for the signs of other rows."""
         for place, (name, text) in enumerate(zip(self._names, texts)):
             if text and len(words := self._words.setdefault(place, set())) <= 2:
                 words.add(text.casefold())
-            if DEBIT.fullmatch(text):
+                if total > 0:
+                    self._credited.setdefault(place, set()).add(text.casefold())
+            if total > 0 and DEBIT.fullmatch(text):
                 self._doubt = self._doubt_side(place, quoted(text))
-            elif DEBIT.fullmatch(name) and re.search("[1-9]", text):
-                self._doubt = Fault(f"no amount is negative, but the column {printable(name)} "
-                                    "seems to have debits", f"name it with --subtract{OTHERWISE}")
+            elif total >= 0 and DEBIT.fullmatch(name) and re.search("[1-9]", text):
+                self._doubt = Fault(f"the column {printable(name)} seems to have debits that are "
+                                    "not subtracted", f"name it with --subtract{OTHERWISE}")
 
     def check_signs(self) -> None:
         """Requires that all rows were read. Raises Fault if debits seem to lack their signs."""
-        if self._has_debits:
-            return
         if self._doubt:
             raise self._doubt
-        for place, words in self._words.items():
-            if words in LETTERS:
-                raise self._doubt_side(place, "only " + " and ".join(sorted(words)).upper())
+        for place, credited in self._credited.items():
+            words = self._words[place]
+            if words in LETTERS and credited & DEBIT_LETTERS or not self._has_negatives and \
+                    SIDES.fullmatch(self._names[place]) and not credited <= CREDITS:
+                raise self._doubt_side(place, " and ".join(map(quoted, sorted(words))))
+
+    def check_currencies(self) -> None:
+        """Requires that all rows were read. Raises Fault if a key would get several."""
+        self._currencies.check()

@@ -34,6 +34,7 @@ class Options(NamedTuple):
     together: Optional[str] = None
     markers: str = ""
     allows_unbalanced: bool = False
+    has_one_currency: bool = False
     is_cassandra: bool = False
     backslashes: Optional[str] = None
     is_consul: bool = False

@@ -103,10 +103,42 @@ class Ledgers(unittest.TestCase):
             with self.subTest(debit), self.refuses("the column type has", "--side type=D,C"):
                 statement("amount;type", *rows)
             self.assertEqual(statement("amount;type", *rows, side=NO_SIDE), [500, 600])
-            self.assertEqual(statement("amount;type", f"-{rows[0]}", rows[1]), [-500, 600])
+            if debit != credit:
+                self.assertEqual(statement("amount;type", f"-{rows[0]}", rows[1]), [-500, 600])
         for words in "ABD", "CDE", "S", "-", "C":
             self.assertEqual(len(statement("amount;size", *(f"1;{one}" for one in words))),
                              len(words))
+
+    def test_a_reversal_does_not_vouch_for_other_signs(self) -> None:
+        for debit, credit in "DC", "DD", "SH", ("Debit", "Credit"):
+            with self.subTest(debit), self.refuses("the column type has", "--side"):
+                statement("amount;type", f"-2;{debit}", f"5;{debit}", f"6;{credit}")
+        with self.refuses("the column debit seems", "--subtract"):
+            statement("debit;credit", ";-2", "5;", add=["credit", "debit"])
+        self.assertTrue(book("booking,account,amount,type\n1,a,5,Debit\n1,b,-5,Credit\n"))
+
+    def test_the_name_of_a_column_shows_debits(self) -> None:
+        for name, word in ("Soll/Haben", "S"), ("D/C", "W"), ("Credit Debit Indicator", "out"):
+            with self.subTest(name), self.refuses(f"the column {name} has", "--side"):
+                statement(f"amount;{name}", f"5;{word}")
+            self.assertEqual(statement(f"amount;{name}", "5;C"), [500])
+        for name in "Debit EUR", "Belastung in CHF":
+            with self.subTest(name), self.refuses(f"the column {name} seems", "--subtract"):
+                statement(f"amount;{name}", "0.00;5", "6;0.00")
+
+    def test_no_key_gets_two_currencies(self) -> None:
+        for name, other in ("unit", "JPY"), ("Currency", "BTC"):
+            rows = f"amount;{name}", "5;EUR", f"6;{other}"
+            with self.refuses(f"ada would get both 'EUR' and '{other}'", "--one-currency"):
+                statement(*rows)
+            self.assertEqual(statement(*rows, has_one_currency=True), [500, 600])
+            self.assertEqual(statement(*rows, key_columns=["account", name]), [500, 600])
+        self.assertEqual(statement("amount;paid in;currency", "5;USD;EUR", "6;JPY;eur"), [500, 600])
+        self.assertTrue(book("booking,account,amount,currency\n1,a,5,EUR\n2,b,5,JPY\n"))
+
+    def test_a_total_is_no_booking(self) -> None:
+        with self.refuses("line 3: Total looks like the sum", "--all-rows"):
+            book("booking,account,amount\n1,ada,5\nTotal,ada,5\n")
 
     def test_all_bookings_add_up_to_0_if_any_has_several_rows(self) -> None:
         for more, total in (("3,ada,5\n", "5.00"),
@@ -137,7 +169,9 @@ class Ledgers(unittest.TestCase):
             book("booking,account,amount\n1,ada,98")
 
     def test_a_formatted_name_is_no_new_booking(self) -> None:
-        for name in "1001.0", "1,001":
+        for name in "1001.0", "1,001", "1.001", "1\xa0001", "1'001", "1,001.00":
+            with self.refuses(f"line 2: {name} in the column account", "--all-rows"):
+                book(f"booking;account;amount\n1;{name};5\n")
             text = f"booking;account;amount\n{name};ada;5\n"
             with self.refuses(f"line 2: {name} in the column booking", "--all-rows"):
                 book(text)

@@ -87,6 +87,8 @@ class Tables(unittest.TestCase):
             self.assertEqual(read(PLAIN.encode(encoding), encoding=encoding), HOLDS)
         for encoding in "utf-16", "UTF8", "utf-8-sig":
             self.assertEqual(read(PLAIN.encode(encoding), encoding=encoding), HOLDS)
+        self.refused(PLAIN, "is UTF-8", "leave out --encoding", encoding="windows-1252")
+        self.assertEqual(read("id,n\na,1\n", encoding="windows-1252"), {"a": {"n": "1"}})
         self.refused(PLAIN, "is not utf-32", "--encoding", encoding="utf-32")
         self.refused(PLAIN.encode("utf-16"), "byte order mark of utf-16", encoding="utf-8")
         self.refused("id,n\n1,2\n".encode("utf-16-le"), "line 1: it has a null byte", "--encoding")
@@ -207,6 +209,8 @@ class Tables(unittest.TestCase):
             self.refused(rows, "looks like a value", "--columns")
             self.assertEqual(list(read(rows, columns="abc")), [key, "other"])
         for rows in ("ada,Ada Lovelace,London\nbob,Bob Noyce,Burlington\n",
+                     "ada,free,London\nbob,12,Leeds\ncarol,free,Paris\n",
+                     "ada,pending,London\nbob,12,London\n",
                      "ada,n/a,London\nbob,12,Area 51\ncarol,7,Paris\n",
                      "ada,Rose Cottage,London\nbob,12 High Street,Leeds\n"):
             self.refused(rows, "line 1: it looks like the rows", "--names-line 1", "--columns")

@@ -2,16 +2,30 @@
 import os
 import shlex
 import tempfile
+import time
 from itertools import chain
-from typing import Callable, Iterable, Optional
+from typing import Callable, Iterable, Iterator, Optional
 
 from cluster.client import Failure
 from cluster.wire import dump
-from copies.restore.sending import Sender
+from copies.restore.sending import GIVEN_KEY, Sender
 from tables.lines import Item
 from terminal.progress import quantity
 
 NAMED_MAX = 20  # refused lines
+TRUSTED = 0.9  # The rest of the retention is a margin for the time that a line takes to arrive.
+
+
+def refuse_late(items: Iterable[Item], where: str, retention: int) -> Iterator[Item]:
+    """Stops at an addition that an earlier import has sent under a key that may be forgotten."""
+    for item in items:
+        given = item["op"] == "add" and GIVEN_KEY.fullmatch(item.get("idempotency-key", ""))
+        if given and abs(time.time() - int(given["made"] or 0)) > TRUSTED * retention:
+            raise Failure(f"{where}, line {item.line}: an earlier import has sent this addition, "
+                          "and the cluster may have forgotten whether it took effect\n  What to "
+                          "do: check the keys of all lines that have an idempotency-key, and "
+                          "remove those that have counted. Then add --allow-recount.")
+        yield item
 
 
 def save_lines(items: Iterable[Item], source: str) -> tuple[str, int]:
@@ -53,8 +67,8 @@ def tell_remaining(sender: Sender, retention: int,
                   f"{sender.connections.clients[0].command} import {sender.name} "
                   + shlex.quote(path))
     if any("idempotency-key" in item and not item.is_refused() for item in left):
-        advice.append(f"Do so within {retention} s: after that, a line that took effect without an "
-                      "answer can do so again.")
+        advice.append(f"Do so soon: {int(TRUSTED * retention)} s after a line was first sent, the "
+                      "cluster may no longer know whether it took effect.")
     if not read_again:
         advice.append(f"Then import whatever follows line {last} of the input.")
     return "\n  ".join(advice)
