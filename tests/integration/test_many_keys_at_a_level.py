@@ -14,6 +14,7 @@ from traffic.batches import AtomicTest, add
 
 
 class MultiGets(AtomicTest):
+    cluster: Any
     options = {"proxies": 2}
 
     def read_beside_transfers(self, names: list[str], query: str = "") -> list[Any]:
@@ -65,6 +66,8 @@ class MultiGets(AtomicTest):
 
 
 class Readers(AccessTest):
+    cluster: Any
+
     def test_a_token_that_may_only_read_gets_through_on_busy_keys(self) -> None:
         self.guard(identity("reader", 'read = "bank";'), identity("writer", 'write = "bank";'),
                    identity("watcher", "watch = true;"))
@@ -91,6 +94,7 @@ class Readers(AccessTest):
 
 
 class Listings(ClusterTest):
+    cluster: Any
     namespace = "cache"
 
     def list_all(self, query: str, headers: dict[str, str]) -> set[str]:
