@@ -35,7 +35,8 @@ class MultiGets(AtomicTest):
                 is_over.set()
 
     def assert_adds_up(self, answer: Any, level: str = "strong") -> None:
-        self.assertEqual((answer.status, answer.receipt["level"]), (200, level), answer)
+        self.assertEqual(answer.status, 200, (level, answer))
+        self.assertEqual(answer.receipt["level"], level)
         self.assertEqual(sum(int(one.get("value", 0)) for one in answer.json["items"]), 0, answer)
 
     def test_busy_accounts_add_up(self) -> None:
