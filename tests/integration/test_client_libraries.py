@@ -53,6 +53,21 @@ class Python(Suite, ClusterTest):
                     self.assertEqual([one for one in are.items() if one[0] in were],
                                      list(were.items()))
 
+    def test_a_read_of_the_namespaces_that_is_stuck_stops_no_other_call(self):
+        sums = []
+
+        def add_meanwhile():
+            """The first call cannot send its read until the second has returned."""
+            if not sums:
+                sums.append(0)
+                sums.append(client.add("bank", self.prefix, 2, timeout=10))
+            return {}
+
+        client = self.make(self.relay.url, timeout=LONG, headers=add_meanwhile)
+        self.addCleanup(client.close)
+        sums.append(client.add("bank", self.prefix, 1))
+        self.assertEqual(sums, [0, 2, 3])
+
     def test_an_idempotency_key_may_be_a_uuid(self):
         client, key = Play(self).client, uuid.uuid4()
         self.assertEqual([client.add("bank", self.prefix, idempotency_key=one)

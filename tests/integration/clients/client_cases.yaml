@@ -1247,6 +1247,18 @@ cases:
     - {relay: [~]}
     - {add: [bank, $k, 5], idempotency_key: $addition, gives: 10}
 
+  a read of the namespaces that is stuck stops no other call:
+    in: [Node]
+    relay: true
+    steps:
+    - {signal: ~, as: signal}
+    - {relay: [silence, ~]}
+    - {add: [bank, $k, 1], timeout: 600, cancel: $signal, raises: Cancelled, begin: stuck}
+    - {sent: 1}
+    - {add: [bank, $k, 2], timeout: 10, gives: 2}
+    - {close: $signal}
+    - {end: $stuck}
+
   a call gives up once its key may be forgotten:
     relay: true
     steps:

@@ -6,6 +6,7 @@ import inspect
 import re
 import subprocess
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
 
 from clients import javascript
 from clients.client_cases import LONG, METHODS, SUITE, Play, expect
@@ -100,6 +101,18 @@ class Suite:
             self.relay.plan(faults)
             self.assertEqual([raised.exception.outcome, client.batch([line])[0]["outcome"]],
                              2 * [outcome])
+
+    def test_calls_at_once_share_one_read_of_the_namespaces(self):
+        """The first read is refused, and repeated after a second. The others begin meanwhile."""
+        client = self.make(self.relay.url, timeout=10 * LONG)
+        self.addCleanup(client.close)
+        self.relay.plan(["busy"])
+        with ThreadPoolExecutor(4) as pool:
+            calls = [pool.submit(client.add, "bank", self.prefix, 1)]
+            wait_until(lambda: self.relay.requests, 30, "the namespaces are asked for")
+            calls += [pool.submit(client.add, "bank", self.prefix, 1) for _ in range(3)]
+        self.assertEqual(sorted(call.result() for call in calls), [1, 2, 3, 4])
+        self.assertEqual(sum("/v1/namespaces" in one for one in self.relay.requests), 2)
 
     def test_a_marker_has_the_same_bytes_for_good(self):
         """The lengths cover the padding of SHA-256, which the library for JavaScript computes."""

@@ -22,6 +22,7 @@ const ANSWER_MAX = 256 * 1024 * 1024; // bytes
 export class Cluster {
     namespaces = new Map();
     namespacesEnd = 0;
+    namespacesRead = null; // While they are being read, this promise waits for the end of that.
     id = '';
     lead = 0; // its clock is this far ahead of this machine's
     blankToken = null; // that of a session which has seen nothing
