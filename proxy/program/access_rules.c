@@ -12,6 +12,7 @@
 #include "api/runtime/reload.h"
 #include "proxy/access/file/access_file.h"
 #include "proxy/http/cluster/tokens.h"
+#include "proxy/program/newest_map.h"
 #include "proxy/program/settings.h"
 #include "proxy/program/stopping.h"
 #include "proxy/program/workers.h"
@@ -165,6 +166,7 @@ void quo_access_rules_open(struct quo_proxy_common *of_all)
     if (rules.issued == NULL)
         quo_fail("out of memory");
     common->access = fill_unused_view();
+    common->sources.tokens_until_us = quo_proxy_is_in_map(common) ? UINT64_MAX : 0;
     publish_facts();
 }
 
@@ -261,29 +263,44 @@ static void restore_lost_tokens(struct quo_slice stored)
     were_lost = are_lost;
 }
 
-/* The time counts from the beginning of a read, since its answer may have been delayed. */
-static void renew_trust(bool is_read, uint64_t began_us)
+/* A proxy goes on running when it is taken out of the map. */
+static bool is_still_listed(void)
 {
+    struct quo_map_snapshot *snapshot = quo_workers_acquire_newest_map();
+    char why[WHY_MAX];
+    const bool is_listed =
+        quo_proxy_is_in_map(common) &&
+        quo_proxy_check_own_name_in_map(NULL, &snapshot->map, why, sizeof why) == NULL;
+
+    quo_map_snapshot_release(snapshot);
+    return is_listed;
+}
+
+/* The time counts from the beginning of a read, since its answer may have been delayed. */
+static void renew_trust(bool is_listed, bool is_read, uint64_t began_us)
+{
+    static uint64_t unlisted_until_us;
     static bool has_ended;
     _Atomic uint64_t *until_us = &common->sources.tokens_until_us;
     const bool had_ended = has_ended;
 
     if (is_read)
-        *until_us = quo_proxy_is_in_map(common) ? UINT64_MAX : began_us + TRUST_US;
+        unlisted_until_us = began_us + TRUST_US;
+    *until_us = is_listed ? UINT64_MAX : unlisted_until_us;
     has_ended = rules.issued->valid_count > 0 && quo_stopping_now_us() >= *until_us;
     /* This ends the requests that wait for a change, which would otherwise still be told of it. */
     if (has_ended && !had_ended && rules.was_read)
         quo_workers_set_access_rules(fill_unused_view());
 }
 
-static struct timespec choose_pause(bool is_read, size_t list_bytes)
+static struct timespec choose_pause(bool is_listed, bool is_read, size_t list_bytes)
 {
     /* A long list is read less often, so that revocations add no traffic. */
     const time_t seconds = 1 + (time_t)(list_bytes / (QUO_ISSUED_VALID_MAX + 1));
 
     if (!rules.was_read && !rules.is_stale)
         return (struct timespec){.tv_nsec = FIRST_READ_NS};
-    if (quo_proxy_is_in_map(common) || rules.issued->valid_count == 0)
+    if (is_listed || rules.issued->valid_count == 0)
         return (struct timespec){.tv_sec = seconds};
     return is_read ? (struct timespec){.tv_sec = QUO_MIN(seconds, 2)}
                    : (struct timespec){.tv_nsec = RETRY_NS};
@@ -297,6 +314,7 @@ static void *follow_tokens(void *context)
         const uint64_t began_us = quo_stopping_now_us();
         bool is_read = ask_nodes(read_from_nodes);
         const struct quo_slice stored = quo_slice(call.stored.data, call.stored.size);
+        const bool is_listed = is_still_listed();
 
         pthread_mutex_lock(&rules.mutex);
         if (rules.is_unsaved)
@@ -305,12 +323,12 @@ static void *follow_tokens(void *context)
         if (is_read)
             read_us = quo_stopping_now_us();
         rules.is_stale = quo_stopping_now_us() - read_us > UNREAD_US;
-        renew_trust(is_read, began_us);
+        renew_trust(is_listed, is_read, began_us);
         publish_facts();
         pthread_mutex_unlock(&rules.mutex);
         if (is_read)
             restore_lost_tokens(stored);
-        const struct timespec pause = choose_pause(is_read, stored.len);
+        const struct timespec pause = choose_pause(is_listed, is_read, stored.len);
         clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL);
     }
     return context;

@@ -16,7 +16,8 @@
 struct quo_map_snapshot *quo_proxy_read_map(const struct quo_program *program);
 
 /* Returns NULL, or a message in `out` if the map lacks the proxy in the setting `name`. So a reload
- * refuses a map file with which the proxy would not start. A callback for map_keeper.h. */
+ * refuses a map file with which the proxy would not start. A callback for map_keeper.h, which any
+ * thread may call. */
 const char *quo_proxy_check_own_name_in_map(void *context, const struct quo_map *map, char *out,
                                             size_t size);
 

@@ -261,7 +261,8 @@ class Foreground(InForeground):
         remedy = wait_until(lambda: re.search(r"quorate (remove --proxy [\w-]+)", subprocess.run(
             self.command(1, "status"), capture_output=True, text=True).stdout), 60, "it is missed")
         self.assertIn(remedy[0], self.quorate("token revoke shop --wait 2", 1))
-        self.quorate(remedy[1])
+        self.assertIn("add --destroyed", self.quorate(remedy[1], 1))
+        self.quorate(f"{remedy[1]} --destroyed")
         self.quorate("token revoke shop --wait 60")
 
     def test_five_start_at_once_and_the_first_loses_its_volume(self) -> None:

@@ -164,7 +164,7 @@ class Commands(UsedTest):
         add_settings(self.proxy, f'access = "{file}";')
         self.assertEqual(self.proxy.terminate(), 0)
         self.proxy.start()
-        self.quorate("token", "import", file, "--wait", "0", *admin, says="Added 1 token")
+        self.quorate("token", "import", file, "--wait", "0", *admin, says="Added 0 tokens")
         self.quorate("token", "add", "shop", "--read", "default", "--wait", "0", *admin)
         self.quorate("token", "list", *admin, says="read default")
         self.quorate("token", "revoke", "shop", "--wait", "200", *admin, says="Revoked 1 token")

@@ -62,7 +62,8 @@ def register(subparsers) -> None:
     bring = commands.add_parser(
         "import", help="add the tokens of an access file",
         description="Adds all tokens of an access file with their rights, or none. Certificates, "
-                    "the identity anyone, and those that quorate join maintains are left out.")
+                    "the identity anyone, those that quorate join maintains, and the token that "
+                    "you send with this command are left out.")
     bring.add_argument("file", metavar="FILE")
     for command, run in ((add, run_add), (every, run_list), (revoke, run_revoke),
                          (bring, run_import)):
@@ -149,14 +150,24 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
     return 0
 
 
+def _without_own_token(client: Client, access: str) -> str:
+    """The administrator has to work in an outage, when the cluster's tokens may get 503."""
+    headers = {name.lower(): value for name, value in client.headers.items()}
+    token = headers.get("authorization", "").rpartition(" ")[2]
+    entry = f'"{hashlib.sha256(token.encode()).hexdigest()}"'
+    return re.sub(rf"(?i){entry}\s*,|,\s*{entry}(?=\s*\])|{entry}", "", access)
+
+
 def run_import(client: Client, args: argparse.Namespace) -> int:
     with open(args.file, "rb") as file:
         text = file.read(FILE_MAX + 1)
     if len(text) > FILE_MAX:
         raise Failure(f"{printable(args.file)} is no access file: it is larger than 1 MiB")
-    own = without_machine_tokens(text.decode("latin-1")).encode("latin-1")
-    _report_added(client, args, _count(ask_for_tokens(client, own)["tokens"]))
-    staying = "one administrator" if own == text else "the identities of quorate join"
+    own = without_machine_tokens(text.decode("latin-1"))
+    added = ask_for_tokens(client, _without_own_token(client, own).encode("latin-1"))
+    _report_added(client, args, _count(added["tokens"]))
+    staying = "your own token" if len(own) == len(text) else \
+        "your own token and the identities of quorate join"
     print("Once all proxies have confirmed it, you can take them out of the access files. Keep "
           f"certificates, anyone, and {staying} there.", file=sys.stderr)
     return 0
