@@ -50,6 +50,19 @@ TEST(a_distant_read_starts_again_three_times_in_the_first_half_of_its_time)
     THEN(timer_at(END_US / 2), "tag");
 }
 
+TEST(a_listing_reads_a_key_again_for_as_long_as_it_changes)
+{
+    want.proves_keys = true;
+    GET();
+    now_us = 1;
+    for (uint64_t i = 0; i < 20; i++) {
+        begin_write_back(5 + i);
+        THEN(REPLY(1, .status = QUO_NACK), "query01");
+    }
+    begin_write_back(5 + 19);
+    THEN(REPLY(1, .status = QUO_NACK), "tag");
+}
+
 TEST(a_write_back_counts_only_first_replies_that_agree)
 {
     GET();
