@@ -2,6 +2,7 @@
 # labels: integration
 """The page that a proxy shows browsers, as Debian's Chromium sees it if that is installed."""
 import base64
+import contextlib
 import hashlib
 import re
 import subprocess
@@ -9,6 +10,7 @@ import unittest
 
 from clients import browser, javascript
 from cluster import ROOT, ClusterTest, wait_until
+from security.access import IDENTITIES, TOKENS, AccessFile, reload, sha256
 
 ACCEPT = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
 
@@ -34,9 +36,7 @@ class Page(ClusterTest):
     def test_it_shows_the_cluster_and_writes(self):
         tab = browser.Browser()
         self.addCleanup(tab.close)
-
-        def text(name):
-            return tab.run(f"document.getElementById('{name}')?.textContent || ''")
+        text = tab.text
 
         tab.call("Page.navigate", url=f"http://127.0.0.1:{self.cluster.proxies[0].http_port}/")
         wait_until(lambda: "all is well" in text("summary"), 60, "it says so")
@@ -102,9 +102,7 @@ class Page(ClusterTest):
         """Comparing levels leaves the key in the form alone, and nothing for good."""
         tab = browser.Browser(width=390)
         self.addCleanup(tab.close)
-
-        def text(name):
-            return tab.run(f"document.getElementById('{name}')?.textContent || ''")
+        text = tab.text
 
         etag = self.client.put(self.prefix, b"1000", "level=all").headers["ETag"]
         tab.call("Page.navigate", url=f"http://127.0.0.1:{self.cluster.proxies[0].http_port}/")
@@ -165,7 +163,6 @@ class Used(ClusterTest):
         self.assertIn("cache", tab.run("$('charts').textContent"))
         self.assertEqual(set(visible("usage")), {"default", "bank", "social", "cache"})
         self.assertEqual(len(visible("proxies")), 1)
-        self.assertFalse(tab.run("$('token').value = 'x'; $('token').checkValidity()"))
         tab.run("""look = async () => {};
             ask('/v1/cluster').then(answer => answer.json()).then(cluster =>
             showCluster = showCluster.bind(null, {...cluster, troubles: [],
@@ -176,6 +173,161 @@ class Used(ClusterTest):
         self.assertEqual(len(visible("nodes")), 48)
         self.assertEqual(tab.run("document.documentElement.scrollWidth"), 390)
         self.assertEqual(tab.problems, [])
+
+
+@unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
+class Form(ClusterTest):
+    """The cases share one browser, because starting it costs more than any of them."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.file = AccessFile()
+        cls.addClassCleanup(cls.file.remove)
+        cls.file.write('{ name = "anyone"; write = "*"; watch = true; operate = true; }')
+        cls.options = {"proxy_settings": f'loops = 1; access = "{cls.file.path}";'}
+        cls.tab = browser.Browser(height=600)
+        cls.addClassCleanup(cls.tab.close)
+        super().setUpClass()
+
+    def setUp(self):
+        super().setUp()
+        self.tab.run("window.$?.('main').remove()")
+        self.tab.call("Page.navigate", url=f"http://127.0.0.1:{self.cluster.proxies[0].http_port}/")
+        self.see("namespaces", "cas")
+        self.tab.run(f"sessionStorage.clear(); $('key').value = '{self.prefix}'")
+
+    def see(self, name, words):
+        """Waits until the element has these words, and returns all its text."""
+        def has_them():
+            # A script cannot run while the page is being loaded again.
+            with contextlib.suppress(AssertionError):
+                return words in self.tab.text(name)
+            return False
+        wait_until(has_them, 60, f"{name} says {words}")
+        return self.tab.text(name)
+
+    def press(self, button, name, words):
+        self.tab.run(f"$('{button}').click()")
+        return self.see(name, words)
+
+    def test_enter_in_the_key_reads_and_in_the_value_writes(self):
+        self.client.put(self.prefix, b"1000")
+        self.tab.enter("key", self.prefix)
+        self.assertIn("1000", self.see("answer", "It took"))
+        self.assertEqual(self.client.get(self.prefix).body, b"1000")
+        self.tab.enter("value", "900")
+        self.see("answer", "Written.")
+        self.assertEqual(self.client.get(self.prefix).body, b"900")
+        self.tab.enter("key", "..")
+        self.assertIn("--path-as-is", self.tab.run("$('key').validationMessage"))
+
+    def test_a_namespace_comes_and_goes(self):
+        self.cluster.quorate("namespace", "add", "brief", "--kind", "cas")
+        self.tab.run("lookOn()")
+        self.see("ns", "brief")
+        self.tab.run("$('ns').value = 'brief'")
+        self.press("read", "answer", "There is no such key.")
+        self.cluster.quorate("namespace", "remove", "brief", "--yes")
+        self.tab.run("lookOn()")
+        self.see("ns", "brief (removed)")
+        self.press("write", "answer", "Nothing was written. There is no such namespace.")
+        self.assertEqual(self.tab.run("document.querySelector('#answer a').pathname"),
+                         "/problems/namespace-not-found")
+        self.press("read", "answer", "There is no such namespace.")
+        self.assertNotIn("old value", self.press("compare", "staleness", "not counted"))
+        self.assertEqual(self.tab.text("reasons").count("There is no such namespace."), 1)
+
+    def test_a_write_that_hangs_and_gets_no_answer(self):
+        self.press("write", "answer", "Written.")
+        self.tab.run("window.held = []; window.plainFetch = fetch;"
+                     "fetch = (path, options) => !path.startsWith('/v1/kv/') ?"
+                     "plainFetch(path, options) : new Promise((_, fail) => held.push(fail)); 0")
+        self.assertNotIn("Written", self.press("write", "answer", "Writing"))
+        self.tab.enter("key", "another")
+        self.tab.enter("value", "another")
+        self.assertEqual(self.tab.run("held.length"), 1)
+        self.tab.run("held[0](new TypeError())")
+        self.see("answer", "The write may have taken effect. The proxy did not answer.")
+        self.assertFalse(self.tab.run("$('write').disabled"))
+
+    def test_each_request_carries_the_newest_session_token(self):
+        self.tab.run("""window.tokens = []; window.plainFetch = fetch;
+            fetch = async (path, options) => {
+              const answer = await plainFetch(path, options);
+              if (path.startsWith('/v1/kv/'))
+                tokens.push([options.headers['Session-Token'],
+                             answer.headers.get('Session-Token')]);
+              return answer;
+            };
+            document.querySelector('#levels [value=eventual]').click()""")
+        self.assertIn("keeps a session", self.press("write", "answer", "Written."))
+        self.tab.run("document.querySelector('#levels [value=session]').click()")
+        self.assertIn("hello", self.press("read", "answer", "Found."))
+        (begun, written), (sent, _) = self.tab.run("tokens")
+        self.assertNotIn(written, (None, begun))
+        self.assertEqual(sent, written)
+        self.tab.run("sessionStorage.setItem('session', 'x'.repeat(62))")
+        self.press("read", "answer", "The session token is not valid.")
+        self.tab.run("document.querySelector('#answer button').click()")
+        self.press("read", "answer", "Found.")
+
+    def test_the_replicas_are_shown_only_as_far_as_they_are_known(self):
+        self.tab.run("document.querySelector('#levels [value=all]').click()")
+        self.press("write", "answer", "Written.")
+        self.assertRegex(self.press("ask-replicas", "replicas", "All 3 replicas have the newest"),
+                         rf"^default/{self.prefix} at \d")
+        self.assertTrue(self.tab.run(
+            "$('replicas').getBoundingClientRect().bottom <= innerHeight + 1"))
+        self.press("write", "answer", "Written.")
+        self.assertEqual(self.tab.text("replicas"), "")
+        for node in self.cluster.nodes[1:]:
+            node.kill()
+            self.addCleanup(node.start)
+        said = self.press("ask-replicas", "replicas", "A newer value may be on one that did not.")
+        self.assertNotIn("the newest", said)
+        self.assertIn("node-1newest of those seen", said)
+
+    def test_a_hidden_tab_has_no_verdict(self):
+        wait_until(lambda: self.tab.run("document.title") != "Quorate", 60, "it has a verdict")
+        self.tab.run("Object.defineProperty(document, 'hidden', {value: true});"
+                     "document.dispatchEvent(new Event('visibilitychange')); look()")
+        self.assertEqual(self.tab.run("document.title"), "Quorate")
+
+    def test_signing_in_and_out(self):
+        def guard(text):
+            self.file.path.write_text(text)
+            reload(self.cluster.proxies[0])
+
+        def sign_in_and_read():
+            self.see("summary", "This page needs a token.")
+            self.tab.enter("token", f"Authorization: Bearer {TOKENS['writer']}")
+            self.see("who", f"Signed in with the token {sha256(TOKENS['writer'])[:12]}")
+            self.see("troubles", "writer may not watch the cluster")
+            self.see("ns", "default")
+            self.tab.enter("key", self.prefix)
+            self.see("answer", "private")
+
+        def assert_signed_out():
+            self.see("summary", "This page needs a token.")
+            self.assertEqual(self.tab.run("[sessionStorage.length, $('login').hidden,"
+                                          "$('signed-in').hidden, $('answer').textContent]"),
+                             [0, False, True, ""])
+
+        self.client.put(self.prefix, b"private")
+        self.addCleanup(guard, self.file.path.read_text())
+        guard(f"identities = ( {', '.join(IDENTITIES)} );")
+        self.tab.run("lookOn()")
+        self.tab.enter("token", "short")
+        self.see("token-refused", "That is not a token.")
+        self.tab.enter("token", TOKENS["gone"])
+        self.see("token-refused", "The proxy refused that token.")
+        sign_in_and_read()
+        self.tab.run("$('sign-out').click()")
+        assert_signed_out()
+        sign_in_and_read()
+        guard(f"identities = ( {IDENTITIES[0]} );")
+        self.press("read", "token-refused", "The proxy refused that token.")
+        assert_signed_out()
 
 
 if __name__ == "__main__":

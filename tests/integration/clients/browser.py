@@ -77,6 +77,17 @@ class Browser:
             raise AssertionError(result["exceptionDetails"])
         return result["result"].get("value")
 
+    def text(self, name):
+        """The text of the element with this id; empty while there is none."""
+        return self.run(f"document.getElementById('{name}')?.textContent || ''")
+
+    def enter(self, name, text):
+        """Types the text over that of a field, and presses Enter."""
+        self.run(f"$('{name}').focus(); $('{name}').select()")
+        self.call("Input.insertText", text=text)
+        self.call("Input.dispatchKeyEvent", type="keyDown", key="Enter", text="\r",
+                  windowsVirtualKeyCode=13)
+
     def save(self, path, height=None):
         size = self.call("Page.getLayoutMetrics")["cssContentSize"]
         shot = self.call("Page.captureScreenshot", captureBeyondViewport=True,

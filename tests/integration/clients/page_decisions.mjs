@@ -23,8 +23,8 @@ class Node {
 const url = process.argv[2], elements = {};
 const $ = (id) => elements[id] ??= new Node();
 const proxy = (path, options) => fetch(url + path, options);
-const page = vm.createContext({ Node, URLSearchParams, AbortSignal, fetch: proxy,
-    addEventListener() {}, clearTimeout() {}, sessionStorage: { getItem() {} },
+const page = vm.createContext({ Node, URLSearchParams, AbortSignal, Headers, fetch: proxy,
+    addEventListener() {}, clearTimeout() {}, sessionStorage: { getItem() {}, removeItem() {} },
     document: { hidden: true, getElementById: $, addEventListener() {}, querySelector() {},
         querySelectorAll: () => [], createElementNS: (_, tag) => Object.assign(new Node(), { tag }) } });
 const html = await (await proxy('/', { headers: { Accept: 'text/html' } })).text();
@@ -62,8 +62,15 @@ for (const [kind, rest, body] of [['timeline', '', 'x'], ['set', ':add', '{"elem
     await page.listKeys('social', 'odd', kind);
     assert.deepEqual($('keys').all('th').map((one) => one.textContent), [`odd-${kind}`]);
 }
-page.showAnswer('GET', 'strong', { ok: true, status: 200, ms: 1, receipt: {}, text: 'a\n\u202e"\\n"' });
-assert.equal($('answer').all('pre')[0].textContent, 'a\n\\u{202e}"\\n"');
+const shown = (text) => Array.from(page.describeValue(text), (one) => one.textContent);
+assert.deepEqual(shown('a\n\u202e"\\n"'), ['a\n\\u{202e}"\\n"']);
+// A joiner stays where it shapes the text, and is escaped where it would only hide.
+for (const text of ['👩\u200d👩\u200d👧', '❤\ufe0f\u200d🔥', 'می\u200cخواهم', '😀'.repeat(2000),
+    '🏴\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}'])
+    assert.deepEqual(shown(text), [text]);
+assert.deepEqual(shown('a\u200db'), ['a\\u{200d}b']);
+assert.deepEqual(shown(`x${'😀'.repeat(2000)}`), [`x${'😀'.repeat(1999)}`,
+    'The value goes on. Only its first 2,000 characters are shown.']);
 
 // Two requests in half a minute still make lines, on axes with round numbers.
 const light = { name: 'bank', requests: [0.1, 0, 0, 0.3, 0], errors: [0, 0, 0, 0, 0],

@@ -31,17 +31,56 @@ function measure(name, part) {
   return line;
 }
 
-function ask(path, options = {}) {
+async function ask(path, options = {}) {
   const token = sessionStorage.getItem('token');
   const headers = {...options.headers, ...(token && {Authorization: `Bearer ${token}`})};
-  return fetch(path, {cache: 'no-store', ...options, headers})
-    .catch(() => Promise.reject('its proxy does not answer.'));
+  const answer = await fetch(path, {cache: 'no-store', ...options, headers});
+  // A proxy in another region may not know a token that is good here.
+  if (path.startsWith('/')) noticeRefusal(answer.status, token);
+  return answer;
 }
 
-// Control and direction characters would hide or reorder text, so they are shown as escapes.
-const escaped = (text, hidden = /[\p{C}\p{Zl}\p{Zp}\\]/gu) => text.replace(hidden, sign =>
-  sign === '\\' ? '\\\\' : `\\u{${sign.codePointAt(0).toString(16)}}`);
+// Never fails: the status is 0 if no whole answer came in time.
+const PATIENCE_MS = 8000;
+async function askText(path, options = {}, ms = PATIENCE_MS) {
+  try {
+    const answer = await ask(path, {...options, signal: AbortSignal.timeout(ms)});
+    const {ok, status, headers} = answer;
+    return {ok, status, headers, text: await answer.text()};
+  } catch {
+    return {ok: false, status: 0, headers: new Headers(), text: ''};
+  }
+}
 
+// Returns the problem document of an answer, or makes one up if the proxy has sent none.
+function problemOf({status, text}) {
+  try {
+    const problem = JSON.parse(text);
+    if (problem.title) return problem;
+  } catch {
+    // A server in front of the proxy answers in its own way.
+  }
+  return {title: status ? `The answer had the status ${status}` : 'The proxy did not answer'};
+}
+
+// Says what went wrong and what to do. The texts may end with a path or a command, and not with a
+// full stop, so each gets its own paragraph.
+function explain(problem, lead = '') {
+  const link = problem.type?.startsWith('/problems/') ?
+    [make('a', {href: problem.type, target: '_blank'}, 'More about this problem')] : [];
+  return [make('strong', {class: 'bad'}, `${lead}${problem.title}.`), problem.detail, problem.do,
+    ...link].filter(Boolean).map(part => make('p', {}, part));
+}
+
+// Control and direction characters would hide or reorder text, so they are shown as escapes. Emoji
+// and scripts such as Persian need their joiners, and the flags of some countries need their tags.
+const NEEDED = new RegExp(String.raw`((?<=[^\p{ASCII}\p{C}\p{sc=Latin}])\p{Join_Control}` +
+  String.raw`(?=[^\p{ASCII}\p{C}])|\u{1f3f4}[\u{e0061}-\u{e007a}]{4,6}\u{e007f})`, 'u');
+const escapeSign = sign => sign === '\\' ? '\\\\' : `\\u{${sign.codePointAt(0).toString(16)}}`;
+const escaped = (text, hidden = /[\p{C}\p{Zl}\p{Zp}\\]/gu) => text.split(NEEDED)
+  .map((part, i) => i % 2 ? part : part.replace(hidden, escapeSign)).join('');
+
+const hex = bytes => Array.from(bytes, byte => byte.toString(16).padStart(2, '0')).join('');
 const plural = (count, word) =>
   `${Number(count).toLocaleString('en')} ${word}${Number(count) === 1 ? '' : 's'}`;
 function size(bytes) {

@@ -4,13 +4,17 @@
 const ROUNDS = 5, STALE_ROUNDS = 20;
 const median = numbers => numbers.sort((a, b) => a - b)[numbers.length >> 1];
 
-// The median of some rounds; the refusal if the level refuses.
+// A refusal is the proxy's decision, and comes again. A failure may pass.
+const failureOf = answer => ({problem: problemOf(answer),
+  word: answer.status >= 400 && answer.status < 500 ? 'refused' : 'failed'});
+
+// The median of some rounds, or the first failure
 async function price(place, method, name) {
   const times = [];
   let answer;
   for (let i = 0; i < ROUNDS; i++) {
     answer = await send(place, method, name, `${name} ${i}`);
-    if (!answer.ok) return {refusal: problemOf(answer).join(' ')};
+    if (!answer.ok) return failureOf(answer);
     times.push(answer.ms);
   }
   return {ms: median(times), receipt: answer.receipt};
@@ -18,8 +22,8 @@ async function price(place, method, name) {
 
 function showPrices(prices) {
   const longest = is => Math.max(...prices.map(one => one[is] && one[is].ms || 0));
-  const cell = (of, most) => make('td', of && of.refusal ? {title: of.refusal} : {},
-    ...(!of ? ['–'] : of.refusal ? ['refused'] :
+  const cell = (of, most) => make('td', {},
+    ...(!of ? ['–'] : of.problem ? [of.word] :
       [make('span', {class: 'room'}, measure('bar', of.ms / most)), milliseconds(of.ms)]));
   $('costs').replaceChildren(...prices.map(({name, write, read}) => {
     const of = read.receipt;
@@ -30,41 +34,53 @@ function showPrices(prices) {
   }));
 }
 
+// Levels often fail for the same reason, which is then given once.
+function showReasons(prices) {
+  const reasons = new Map();
+  for (const {name, write, read} of prices) {
+    for (const [what, of] of Object.entries({write, read})) {
+      if (!of?.problem) continue;
+      const text = `${of.problem.title} ${of.problem.detail}`;
+      reasons.set(text, {problem: of.problem,
+        cases: [...reasons.get(text)?.cases ?? [], `${what}s at level ${name}`]});
+    }
+  }
+  $('reasons').replaceChildren(...[...reasons.values()].map(({problem, cases}) =>
+    make('div', {}, ...explain(problem, `For ${new Intl.ListFormat('en').format(cases)}: `))));
+}
+
 async function compare(place) {
   const prices = [];
-  $('comparison').hidden = false;
   for (const name of LEVELS) {
     const write = name === 'bounded' ? null : await price(place, 'PUT', name);
     prices.push({name, write, read: await price(place, 'GET', name)});
     showPrices(prices);
+    showReasons(prices);
   }
-  return Object.fromEntries(prices.map(one => [one.name, one.write]));
 }
 
 // The setting page_remote reaches this page only as part of its security policy.
 async function remoteOrigin() {
-  const answer = await ask('/', {method: 'HEAD', headers: {Accept: 'text/html'}});
+  const answer = await askText('/', {method: 'HEAD', headers: {Accept: 'text/html'}});
   return /connect-src 'self' ([^; ]+)/.exec(answer.headers.get('Content-Security-Policy'))?.[1];
 }
 
-// Writes here, and reads at once through the proxy at `origin`. Failures count for nothing.
+// Writes here, and reads at once through the proxy at `origin`. Returns a clause about that.
 async function countStale(place, name, origin) {
-  let stale = 0, reads = 0;
+  const failed = (what, answer) => `${name} reads were not counted, because a ${what} did not ` +
+    `succeed (${problemOf(answer).title})`;
+  let stale = 0;
   for (let i = 0; i < STALE_ROUNDS; i++) {
-    const value = random(), {ok, session} = await send(place, 'PUT', name, value);
-    const read = ok && await send({...place, origin, session}, 'GET', name).catch(() => null);
-    if (!read?.ok) break;
-    reads++;
+    const value = random(), written = await send(place, 'PUT', name, value);
+    if (!written.ok) return failed('write', written);
+    const read = await send({...place, origin, session: written.session}, 'GET', name);
+    if (!read.ok) return failed('read', read);
     stale += Number(read.text !== value);
   }
-  return reads ? `${stale} of ${reads} ${name} reads returned an old value` : `${name} reads failed`;
+  return `${stale} of ${STALE_ROUNDS} ${name} reads returned an old value`;
 }
 
-async function measureStaleness(place, found) {
-  if (!found.eventual || found.eventual.refusal) {
-    $('staleness').textContent = 'Eventual writes were refused in this namespace.';
-    return;
-  }
+async function measureStaleness(place) {
   const origin = await remoteOrigin();
   $('staleness').textContent = 'Read right after a write, ' +
     (origin ? `in another region (${origin}): ` : 'through the same proxy: ') +
@@ -73,19 +89,18 @@ async function measureStaleness(place, found) {
     (origin ? '' : ' To see what distance does, run: quorate try --regions');
 }
 
-$('compare').addEventListener('click', async () => {
-  $('compare').disabled = true;
+$('compare').addEventListener('click', () => useForm(async ({ns, key}) => {
+  for (const id of ['costs', 'reasons', 'answer', 'replicas']) $(id).replaceChildren();
+  $('compared').textContent = `namespace ${ns.name}`;
   $('staleness').textContent = 'Measuring …';
+  $('comparison').hidden = false;
   // A new key, so that nobody's value is overwritten. It begins as the one in the form does,
   // because a token may have rights to some prefixes only.
-  const place = {ns: chosen(), key: `${$('key').value}~compare-${random()}`, ttl: '1m'};
-  try {
-    await measureStaleness(place, await compare(place));
-  } finally {
-    $('compare').disabled = false;
-  }
-});
+  const place = {ns, key: `${key}~compare-${random()}`, ttl: '1m'};
+  await compare(place);
+  await measureStaleness(place);
+}));
 
+showLogin();
 showLevels();
-showNamespaces();
 lookOn();

@@ -11,7 +11,8 @@ const PROMISES = {
   all: 'Every node takes part. Fails if one of them is down.',
 };
 
-const chosen = () => namespaces.find(one => one.name === $('ns').value) || {n: 3, rs: 2, ws: 2};
+const chosen = () => namespaces.find(one => one.name === $('ns').value) ||
+  {name: $('ns').value, n: 3, rs: 2, ws: 2, timeout_ms: 0};
 /** @type {() => HTMLInputElement} */
 const checkedLevel = () => document.querySelector('#levels :checked');
 const level = () => checkedLevel().value;
@@ -83,8 +84,9 @@ function pathOf({ns, key}) {
     sign => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 
-const random = () => Array.from(crypto.getRandomValues(new Uint8Array(16)),
-  byte => byte.toString(16).padStart(2, '0')).join('');
+const nameOf = ({ns, key}) => `${ns.name}/${escaped(key)}`;
+const patienceFor = ({ns}) => ns.timeout_ms + PATIENCE_MS;
+const random = () => hex(crypto.getRandomValues(new Uint8Array(16)));
 
 function readReceipt(text) {
   const receipt = {};
@@ -108,24 +110,28 @@ async function send(place, method, name, value) {
     if (place.ns.require_idempotency_key) options.headers['Idempotency-Key'] = `"${random()}"`;
   }
   const began = performance.now();
-  const answer = await ask(`${place.origin || ''}${pathOf(place)}?${query}`, options);
-  const text = await answer.text();
+  const answer = await askText(`${place.origin || ''}${pathOf(place)}?${query}`, options,
+    patienceFor(place));
   const spent = performance.now() - began;
   const timing = /total;dur=([\d.]+)/.exec(answer.headers.get('Server-Timing') || '');
-  const ms = timing ? Number(timing[1]) : spent;
-  return {ok: answer.ok || answer.status === 404, status: answer.status, text, ms,
+  const isAbsent = method === 'GET' && answer.status === 404 &&
+    problemOf(answer).type === '/problems/key-not-found';
+  return {...answer, ok: answer.ok || isAbsent, ms: timing ? Number(timing[1]) : spent,
     receipt: readReceipt(answer.headers.get('Consistency-Receipt') || ''),
     session: answer.headers.get('Session-Token')};
 }
 
-// What went wrong, and what to do about it
-function problemOf(answer) {
-  try {
-    const {title, detail, do: advice} = JSON.parse(answer.text);
-    return [`${title}.`, `${detail} ${advice}`];
-  } catch {
-    return [`The answer was ${answer.status}.`, ''];
+// Requests at every level carry the tab's session, so that a later read at level session sees them.
+async function sendInSession(place, method, name, value) {
+  let session = sessionStorage.getItem('session');
+  if (!session) {
+    const begun = await askText('/v1/sessions:begin');
+    if (!begun.ok) return {...begun, receipt: {}, isUnsent: true};
+    session = begun.headers.get('Session-Token');
   }
+  const answer = await send({...place, session}, method, name, value);
+  sessionStorage.setItem('session', answer.session ?? session);
+  return answer;
 }
 
 // The nodes that keep the key: those that replied in time, and the others.
@@ -140,47 +146,120 @@ function copies(method, name, receipt) {
     ...others.map(node => make('li', {}, `${node}: ${later}`)));
 }
 
-function sentences(method, answer) {
-  if (!answer.ok) return problemOf(answer);
-  const first = method === 'PUT' ? 'Written.' :
-    answer.status === 404 ? 'There is no such key.' : 'Found.';
-  return [first, `It took ${milliseconds(answer.ms)}.`];
+function button(text, action) {
+  const made = make('button', {type: 'button'}, text);
+  made.addEventListener('click', action);
+  return made;
 }
 
-function showAnswer(method, name, answer) {
-  const {receipt} = answer, [first, rest] = sentences(method, answer);
-  const explained = Object.entries(receipt).map(([member, of]) => make('div', {},
+const FATES = {
+  applied: 'The write took effect.',
+  'not-applied': 'The write did not take effect, and never will.',
+  'in-flight': 'The write has not taken effect, but still may.',
+  unknown: 'Nobody can tell any more whether the write took effect.',
+};
+
+// These are buttons, because a link could not send the token.
+function remedies({type, operation}) {
+  const said = make('div', {});
+  const say = text => said.replaceChildren(make('p', {}, text));
+  if (operation?.startsWith('/v1/')) return [button('What became of the write?', async () => {
+    const answer = await askText(operation);
+    if (answer.ok) say(FATES[JSON.parse(answer.text).state]);
+    else said.replaceChildren(...explain(problemOf(answer)));
+  }), said];
+  if (!['/problems/bad-session-token', '/problems/session-unsatisfied'].includes(type)) return [];
+  return [button('Begin a new session', () => {
+    sessionStorage.removeItem('session');
+    say('The next request begins a new session, which may not see your earlier writes.');
+  }), said];
+}
+
+function describeFailure(method, answer) {
+  const problem = problemOf(answer);
+  const lead = method === 'GET' ? '' :
+    answer.isUnsent || problem.outcome === 'not-applied' ? 'Nothing was written. ' :
+      problem.outcome === 'applied' ? `${FATES.applied} ` : 'The write may have taken effect. ';
+  return [...explain(problem, lead), ...remedies(problem)];
+}
+
+const SHOWN_CHARACTERS_MAX = 2000;
+function describeValue(text) {
+  // A character can take two units, and must not be cut between them.
+  const shown = [...text.slice(0, 2 * SHOWN_CHARACTERS_MAX)].slice(0, SHOWN_CHARACTERS_MAX)
+    .join('');
+  const value = make('pre', {}, escaped(shown, /(?![\t\r\n])\p{C}/gu));
+  return shown === text ? [value] : [value, make('p', {class: 'faint'},
+    `The value goes on. Only its first ${plural(SHOWN_CHARACTERS_MAX, 'character')} are shown.`)];
+}
+
+function describeSuccess(method, name, answer) {
+  const first = method === 'PUT' ? 'Written.' :
+    answer.status === 404 ? 'There is no such key.' : 'Found.';
+  return [make('p', {}, make('strong', {}, first), ` It took ${milliseconds(answer.ms)}.`),
+    ...(method === 'GET' && answer.status === 200 ? describeValue(answer.text) : []),
+    ...(answer.receipt.n ? [copies(method, name, answer.receipt)] : []),
+    ...(method === 'PUT' && 2 * answer.receipt.w <= answer.receipt.n ? [make('p', {class: 'faint'},
+      'This form keeps a session, whose writes wait for a majority while one is near.')] : [])];
+}
+
+// An answer stays on the screen while the form and the cluster change, so it names key and time.
+const caption = place => make('p', {class: 'faint'},
+  make('bdi', {}, nameOf(place)), ` at ${new Date().toLocaleTimeString()}`);
+
+function showAnswer(place, method, name, answer) {
+  const explained = Object.entries(answer.receipt).map(([member, of]) => make('div', {},
     make('dt', {}, `${member}: ${of}`),
     make('dd', {}, member in MEANINGS ? MEANINGS[member](of) : '')));
-  $('answer').replaceChildren(
-    make('p', {}, make('strong', answer.ok ? {} : {class: 'bad'}, first), ` ${rest}`),
-    ...(method === 'GET' && answer.status === 200 ?
-      [make('pre', {}, escaped(answer.text.slice(0, 2000), /(?![\t\r\n])\p{C}/gu))] : []),
-    ...(answer.ok && receipt.n ? [copies(method, name, receipt)] : []),
+  $('answer').replaceChildren(caption(place),
+    ...(answer.ok ? describeSuccess(method, name, answer) : describeFailure(method, answer)),
     ...(explained.length ? [make('details', answer.ok ? {open: ''} : {},
       make('summary', {}, 'The receipt: what the nodes have confirmed'),
       make('dl', {}, ...explained))] : []));
 }
 
-$('try').addEventListener('submit', async event => {
+let isBusy = false;
+function enableButtons() {
+  for (const id of ['read', 'write', 'compare', 'ask-replicas'])
+    $(id).disabled = isBusy || !$('ns').value;
+}
+
+// The form does one thing at a time, so no answer or write can overtake a later one.
+async function useForm(action) {
+  const key = /** @type {HTMLInputElement} */ ($('key'));
+  key.setCustomValidity(!/^\.\.?$/.test(key.value) ? '' :
+    'Browsers drop the keys . and .. from an address. Use curl --path-as-is for this key.');
+  if (isBusy || !key.form.reportValidity()) return;
+  const focused = /** @type {HTMLElement} */ (document.activeElement);
+  isBusy = true;
+  enableButtons();
+  try {
+    await action(formKey());
+  } finally {
+    isBusy = false;
+    enableButtons();
+    // A button loses the focus while it is disabled.
+    if (document.activeElement === document.body) focused.focus({preventScroll: true});
+  }
+}
+
+$('try').addEventListener('submit', event => {
   event.preventDefault();
   const method = event.submitter?.getAttribute('value') ?? 'GET', name = level();
   const number = $('count').value && `${method === 'PUT' ? 'w' : 'r'}=${$('count').value}`;
-  const answer = await send(formKey(), method, number || name, $('value').value);
-  showAnswer(method, number ? answer.receipt.asked : name, answer);
+  useForm(async place => {
+    // A read can repair the replicas, so it outdates their table as a write does.
+    $('replicas').replaceChildren();
+    $('answer').replaceChildren(
+      make('p', {}, `${method === 'PUT' ? 'Writing' : 'Reading'} ${nameOf(place)} …`));
+    const answer = await sendInSession(place, method, number || name, $('value').value);
+    showAnswer(place, method, number ? answer.receipt.asked : name, answer);
+  });
 });
 
-// What each node has of the key
-$('ask-replicas').addEventListener('click', async () => {
-  const answer = await ask(`${pathOf(formKey())}/replicas`);
-  const found = await answer.json();
-  const head = ['Node', 'State', 'ETag', 'Changed', 'Answered in'];
-  const line = one => row(one.node, one.state, make('td', {class: 'wide'}, one.etag || '–'),
-    one.changed || '–', one.state === 'silent' ? 'no answer' : milliseconds(one.ms));
-  const table = () => make('table', {}, make('thead', {}, make('tr', {}, ...head.map(name =>
-    make('th', {scope: 'col', ...(name === 'ETag' && {class: 'wide'})}, name)))),
-  make('tbody', {}, ...found.replicas.map(line)));
-  $('replicas').replaceChildren(make('p', {}, answer.ok ? found.summary : found.detail),
-    ...(answer.ok ? [make('div', {class: 'scroll', tabindex: '0', role: 'region',
-      'aria-label': 'What each node has'}, table())] : []));
+// Whoever presses Enter in this field has chosen the value, and wants it written.
+$('value').addEventListener('keydown', event => {
+  if (event.key !== 'Enter' || event.isComposing) return;
+  event.preventDefault();
+  $('write').click();
 });

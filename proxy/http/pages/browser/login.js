@@ -1,0 +1,41 @@
+
+// Signing in and out
+
+const ID_DIGITS = 12;
+
+// A new page is the surest way to leave nothing of what the earlier token could see.
+function startAgain(kept = {}) {
+  sessionStorage.clear();
+  for (const [name, value] of Object.entries(kept)) sessionStorage.setItem(name, value);
+  location.reload();
+}
+
+// `token` is the one that the request had, if any.
+function noticeRefusal(status, token) {
+  if (!token && [401, 403].includes(status)) $('login').hidden = false;
+  if (token && status === 401 && token === sessionStorage.getItem('token'))
+    startAgain({refusal: 'The proxy refused that token. It is wrong, or has been revoked.'});
+}
+
+// The id is the one that quorate token list shows. Browsers compute it only on HTTPS or loopback.
+async function showLogin() {
+  const token = sessionStorage.getItem('token'), refusal = sessionStorage.getItem('refusal');
+  sessionStorage.removeItem('refusal');
+  $('token-refused').textContent = refusal ?? '';
+  $('login').hidden = !refusal;
+  $('signed-in').hidden = !token;
+  if (!token) return;
+  const sha256 = await crypto.subtle?.digest('SHA-256', new TextEncoder().encode(token));
+  const id = sha256 && hex(new Uint8Array(sha256)).slice(0, ID_DIGITS);
+  $('who').textContent = id ? `Signed in with the token ${id}` : 'Signed in with a token';
+}
+
+$('login').addEventListener('submit', event => {
+  event.preventDefault();
+  // People paste the whole line of a file such as app.header.
+  const token = $('token').value.trim().replace(/^(Authorization:\s*)?Bearer\s+/i, '');
+  if (/^[\w.~+/=-]{32,256}$/.test(token)) startAgain({token});
+  else $('token-refused').textContent =
+    'That is not a token. A token has 32 to 256 letters, digits and signs of -._~+/=';
+});
+$('sign-out').addEventListener('click', () => startAgain());
