@@ -75,6 +75,14 @@ class EveryTime(unittest.TestCase):
             self.assertIn("All 100 orders are there.", output)
             self.assertIn(f"proxy-1  http://127.0.0.1:{self.quickstart.port}\n", output)
 
+    def test_starting_a_cluster_or_a_node_counts_no_failed_request(self):
+        start = self.quickstart
+        self.assert_succeeds(start.begin("start", QUORATE_PROXIES="1"))
+        self.assert_succeeds(start.run("restart", "node-2"))
+        metrics, = self.shell([f"curl --noproxy '*' -s http://127.0.0.1:{start.port}/metrics"])
+        self.assertIn('namespace="default",result="served"', metrics)
+        self.assertNotRegex(metrics, r'result="failed"} [1-9]')
+
     def test_the_show_kills_a_node_that_has_its_key(self):
         """It kills the second node if it can. That one has next to nothing here."""
         start = self.quickstart

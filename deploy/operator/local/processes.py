@@ -242,10 +242,24 @@ class Processes:
         succeed, so a timeout is not an error."""
         level = "all" if self.running("node") == self.folder.names("node") else "strong"
         # With regions each read is slow, and every key is on all nodes.
-        paths = [f"/v1/kv/default/quickstart-{number + 1}?level={level}"
-                 for number in range(1 if self.folder.has_regions else 8)]
-        wait_until(lambda: all(self.ask(proxy, path, timeout=2).status // 100 in (2, 4)
-                               for proxy in self.running("proxy") for path in paths),
+        probes = [(proxy, f"/v1/kv/default/quickstart-{number + 1}")
+                  for proxy in self.running("proxy")
+                  for number in range(1 if self.folder.has_regions else 8)]
+
+        def is_linked(proxy: str, path: str) -> bool:
+            answer = self.ask(proxy, f"{path}/replicas?timeout=1s", timeout=2)
+            if answer.status != 200:
+                return answer.status // 100 == 4
+            lacks = [one["state"] in ("silent", "refused")
+                     for one in json.loads(answer.body)["replicas"]]
+            return not any(lacks) if level == "all" else 2 * sum(lacks) < len(lacks)
+
+        def is_read(proxy: str, path: str) -> bool:
+            return self.ask(proxy, f"{path}?level={level}", timeout=2).status // 100 in (2, 4)
+
+        # A read that comes too early would count as a failed request in the status and on the page.
+        # Asking the replicas succeeds even while they are silent, so that comes first.
+        wait_until(lambda: all(check(*probe) for check in (is_linked, is_read) for probe in probes),
                    MOMENT_SECONDS)
 
     def failure(self, name: str, what: str) -> Failure:
