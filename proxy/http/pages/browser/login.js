@@ -2,9 +2,11 @@
 // Signing in and out
 
 const ID_DIGITS = 12;
+let isLeaving = false;
 
 // A new page is the surest way to leave nothing of what the earlier token could see.
 function startAgain(kept = {}) {
+  isLeaving = true;
   sessionStorage.clear();
   for (const [name, value] of Object.entries(kept)) sessionStorage.setItem(name, value);
   location.reload();

@@ -130,7 +130,8 @@ async function sendInSession(place, method, name, value) {
     session = begun.headers.get('Session-Token');
   }
   const answer = await send({...place, session}, method, name, value);
-  sessionStorage.setItem('session', answer.session ?? session);
+  // An answer that comes while the user signs out must not leave the session to the next one.
+  if (answer.session && !isLeaving) sessionStorage.setItem('session', answer.session);
   return answer;
 }
 
