@@ -250,6 +250,20 @@ class Form(ClusterTest):
         self.see("answer", "The write may have taken effect. The proxy did not answer.")
         self.assertFalse(self.tab.run("$('write').disabled"))
 
+    def test_it_asks_what_became_of_a_write_whose_outcome_is_unknown(self):
+        self.tab.run("""window.plainFetch = fetch;
+            fetch = async (path, options) => {
+              const answer = await plainFetch(path, options);
+              const operation = `${path.split('?')[0]}/operations/` +
+                answer.headers.get('Operation-Id');
+              return options.method !== 'PUT' ? answer :
+                Response.json({title: 'Too late', outcome: 'unknown', operation}, {status: 504});
+            };
+            $('ns').value = 'bank';""")
+        self.press("write", "answer", "The write may have taken effect. Too late.")
+        self.tab.run("document.querySelector('#answer button').click()")
+        self.see("answer", "The write took effect.")
+
     def test_each_request_carries_the_newest_session_token(self):
         self.tab.run("""window.tokens = []; window.plainFetch = fetch;
             fetch = async (path, options) => {
@@ -326,7 +340,10 @@ class Form(ClusterTest):
         assert_signed_out()
         sign_in_and_read()
         guard(f"identities = ( {IDENTITIES[0]} );")
-        self.press("read", "token-refused", "The proxy refused that token.")
+        # The page may have noticed by itself, and be loading again.
+        with contextlib.suppress(AssertionError):
+            self.tab.run("$('read').click()")
+        self.see("token-refused", "The proxy refused that token.")
         assert_signed_out()
 
 
