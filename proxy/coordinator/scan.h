@@ -68,6 +68,8 @@ bool quo_scan_answered(struct quo_scan *scan, uint8_t member);
 /* The member refuses; or, with QUO_UNAVAILABLE, will not answer. */
 quo_members quo_scan_failed(struct quo_scan *scan, uint8_t member, enum quo_status why);
 quo_members quo_scan_timer(struct quo_scan *scan, uint64_t now_us);
+/* Asks all others that are up, although their replies are not needed. */
+quo_members quo_scan_ask_rest(struct quo_scan *scan);
 /* One reply is enough from now on. Returns whom to ask, if there is none yet. */
 quo_members quo_scan_lower(struct quo_scan *scan);
 

@@ -169,14 +169,20 @@ static bool is_new_session_weak_after_page(void)
     token = (struct quo_token){0};
     page_limit = 1;
     read_page(100);
-    assert_int_equal(page.receipt.replies, 2);
     return quo_token_is_weak(&token);
 }
 
-TEST(a_quorum_that_leaves_deletes_out_becomes_the_holders)
+TEST(replicas_that_leave_deletes_out_become_the_holders_unless_all_have_answered)
 {
     for (int i = 0; i < 300; i++)
         delete_new_post();
+    assert_false(is_new_session_weak_after_page());
+    assert_int_equal(page.receipt.replies, 3);
+    /* A replica that is silent does not fail the page. */
+    w.replicas[2].is_down = true;
+    assert_true(is_new_session_weak_after_page());
+    assert_int_equal(page.receipt.replies, 2);
+    lose_node(2);
     EXPECT_ONLY_WITHOUT(QUO_MUTANT_QUORUM_LEAVES_OUT_FIRMLY, is_new_session_weak_after_page());
 }
 
