@@ -368,12 +368,12 @@ static int relation_of(const char *op, const char *more, const char *other_op,
     return relation;
 }
 
-TEST(additions_overlap_even_with_a_bound)
+TEST(additions_overlap_unless_they_have_a_bound_or_a_condition)
 {
     const char *guarded = ",\"by\":1,\"if-match\":\"*\"";
 
-    assert_int_equal(relation_of("add", ",\"by\":1", "add", ",\"by\":-1,\"min\":0"),
-                     SAME_RECORD | PEERS);
+    assert_int_equal(relation_of("add", ",\"by\":1", "add", ",\"by\":-1"), SAME_RECORD | PEERS);
+    assert_int_equal(relation_of("add", ",\"by\":1", "add", ",\"by\":-1,\"min\":0"), SAME_RECORD);
     assert_int_equal(relation_of("add", guarded, "add", guarded), SAME_RECORD);
 }
 
