@@ -95,6 +95,13 @@ def holds(found, stored):
     return found == stored
 
 
+def is_kept(path, found, stored):
+    """Whether an answer of read() is what an earlier release gave. The ETag of a set's page is not
+    stored but computed, and a new one only makes a cache fetch the page again."""
+    status, etag, body = stored
+    return holds(found, [status, None if path.startswith("/v1/sets/") else etag, body])
+
+
 def cluster_in_the_past(programs, nodes=NODES):
     # The same distance for all processes, whenever they start.
     environment = {**FAKETIME, "FAKETIME": f"{BEGINNING - int(time.time())}"}
@@ -213,7 +220,8 @@ class Basics(unittest.TestCase):
             self.assertEqual(set(found), set(self.answers))
             for path, stored in self.answers.items():
                 with self.subTest(path=path):
-                    self.assertTrue(holds(found[path], stored), f"{found[path]}, not {stored}")
+                    self.assertTrue(is_kept(path, found[path], stored),
+                                    f"{found[path]}, not {stored}")
             for number in range(10):
                 self.assertEqual(client.get(f"late-{number}", "level=strong").body, b"late")
             self.go_on(client)
