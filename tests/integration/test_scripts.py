@@ -29,7 +29,7 @@ LINES = ["--version", "--help", "status", "top", "compare 0", "key default/a", "
          "weights node-1=50 --yes", "zones a=node-1,node-2,node-3 --yes"]
 # These need other nodes, a plan, an access file or a second cluster to print more than their help.
 HELP_ONLY = ["add", "replace", "recover", "remove", "replicas", "cancel", "mirror", "token",
-             "address", "new", "edit", "join", "run", "renew", "rotate"]
+             "address", "copies", "new", "edit", "join", "run", "renew", "rotate"]
 # All commands meet short writes. These, which print in different ways, meet the other faults too.
 THOROUGH = ["--help", "get default/a", "export default", "try status"]
 
