@@ -155,7 +155,7 @@ static bool lists_write_from_memory(const char *key, uint64_t n)
     send_question();
     settle(&h);
     const struct quo_slice lines = last_other(&h)->listed.items;
-    struct quo_line line;
+    struct quo_line line = {0};
     size_t at = QUO_CURSOR_SIZE;
     assert_true(quo_change_line_decode_next(lines, &at, &line));
     return line.key.len > 0;
