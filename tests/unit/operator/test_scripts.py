@@ -66,10 +66,10 @@ class Words(unittest.TestCase):
             places = parser._get_positional_actions()
             for word in ("--help", "--url", "-y", "--", ""):
                 with self.subTest(words=words, word=word):
-                    if not places or any(place.type for place in places):
+                    if not places or any(place.type or place.choices for place in places):
                         rest = max(1, len(places)) * [word]
                         self.assertRegex(self.refusal(*words, "--", *rest),
-                                         f"(unrecognized arguments: |invalid .*'){word}'?\n|"
+                                         rf"(unrecognized arguments: |invalid .*'){word}'?( \(choose .*)?\n|"
                                          f": '{word}' is not ")
                         continue
                     args = PARSER.parse_args([*words, "--", *len(places) * [word]])
