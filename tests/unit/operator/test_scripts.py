@@ -69,7 +69,8 @@ class Words(unittest.TestCase):
                     if not places or any(place.type or place.choices for place in places):
                         rest = max(1, len(places)) * [word]
                         self.assertRegex(self.refusal(*words, "--", *rest),
-                                         rf"(unrecognized arguments: |invalid .*'){word}'?( \(choose .*)?\n|"
+                                         f"(unrecognized arguments: |invalid .*'){word}'?"
+                                         r"( \(choose .*)?\n|"
                                          f": '{word}' is not ")
                         continue
                     args = PARSER.parse_args([*words, "--", *len(places) * [word]])
