@@ -47,6 +47,8 @@ const char *quo_status_name(enum quo_status status)
         return "gone";
     case QUO_REMOVED:
         return "removed";
+    case QUO_CLOSED:
+        return "closed";
     case QUO_TOO_OLD:
         return "too-old";
     case QUO_CHANGES_OFF:

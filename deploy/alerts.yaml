@@ -170,6 +170,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: a follower, mirror or incremental backup has had to start again"
           description: "If it was further behind than quorate_node_changes_reach_seconds, raise changes_bytes."
+      - alert: QuorateNamespaceClosed
+        expr: max by (job, namespace, exported_namespace) (quo_namespace_closed{by="restore"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ or $labels.exported_namespace $labels.namespace }} is closed for a restore, and clients get 503"
+          description: "If the restore was interrupted, run it again. `quorate namespace open` serves the data as it is."
       - alert: QuorateQuotaFills
         expr: max by (job, namespace, exported_namespace) (quo_namespace_bytes / quo_namespace_bytes_max) > 0.9
         for: 10m

@@ -81,7 +81,8 @@ function(quo_install_link path target)
     file(CREATE_LINK ${target} ${path} SYMBOLIC)
 endfunction()
 
-# Of the pages for users: a link to a file that only the sources have becomes plain text.
+# Of the pages for users: a link to a file that only the sources have becomes plain text, and the
+# examples start their cluster with the installed command.
 function(quo_install_unlinked folder)
     set(root $ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/${folder})
     file(GLOB_RECURSE pages ${root}/*.md)
@@ -97,6 +98,9 @@ function(quo_install_unlinked folder)
                 string(REGEX REPLACE "\\[([^]]*)\\]\\(${pattern}(#[^)]*)?\\)" "\\1" text "${text}")
             endif()
         endforeach()
+        if(page MATCHES "/api/examples/[a-z]+/README.md$")
+            string(REGEX REPLACE "deploy/(quickstart|quorate try)" "quorate try" text "${text}")
+        endif()
         file(WRITE ${page} "${text}")
     endforeach()
 endfunction()

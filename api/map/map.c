@@ -228,6 +228,13 @@ enum quo_status quo_map_check(const struct quo_map *map, char *why, size_t why_s
         if (trouble != NULL)
             return refuse("namespaces", i, trouble, why, why_size);
     }
+    for (uint32_t i = 0; i < map->closings.count; i++) {
+        const struct quo_closing *closing = &map->closings.list[i];
+        trouble = closing->epoch > map->epoch ? "epoch must be at most that of the map"
+                                              : quo_closing_find_fault(closing);
+        if (trouble != NULL)
+            return refuse("closings", i, trouble, why, why_size);
+    }
     return QUO_OK;
 }
 

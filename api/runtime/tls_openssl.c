@@ -38,7 +38,7 @@ const char *quo_tls_failure(void)
     const char *text = NULL;
 
     if (ERR_SYSTEM_ERROR(error))
-        text = strerrordesc_np(ERR_GET_REASON(error));
+        text = strerror(ERR_GET_REASON(error));
     else if (ERR_GET_LIB(error) == ERR_LIB_SSL &&
              ERR_GET_REASON(error) == SSL_R_WRONG_VERSION_NUMBER)
         text = "the other side speaks no TLS"; /* "wrong version number" sounds as if it did */

@@ -13,10 +13,12 @@
 
 #include "quorate/cluster.h"
 
-#define QUO_SNAPSHOTS_MAX 16u          /* per node, because each keeps old data on disk */
-#define QUO_SNAPSHOT_PAUSE_MS 400u     /* after this long, a node resumes commits by itself */
-#define QUO_SNAPSHOT_IDLE_MS 300000u   /* a snapshot ends this long after its last use */
-#define QUO_SNAPSHOT_LIFE_MS 86400000u /* the longest that a snapshot can last */
+#define QUO_SNAPSHOTS_MAX 16u            /* per node, because each keeps old data on disk */
+#define QUO_SNAPSHOT_PAUSE_MS 400u       /* after this long, a node resumes commits by itself */
+#define QUO_SNAPSHOT_IDLE_MS 300000u     /* a snapshot ends this long after its last use */
+#define QUO_SNAPSHOT_LIFE_MS 86400000u   /* the longest that a snapshot can last */
+#define QUO_SNAPSHOT_ACCEPTED_MAX 16384u /* so many ACCs after its pause are remembered */
+#define QUO_SNAPSHOT_VERSIONS_MAX 16u    /* of records, in a question about them or in its reply */
 
 /* A snapshot's id is a version, whose `node` begins with 16 bits that name its owner, or are 0. */
 #define QUO_SNAPSHOT_OWNER_SHIFT 48u
@@ -35,6 +37,10 @@ enum quo_snapshot_step {
     QUO_SNAPSHOT_RENEW = 5, /* the snapshot is still in use */
     QUO_SNAPSHOT_END = 6,
     QUO_SNAPSHOT_LIST = 7, /* answered with an item for each snapshot that is kept */
+    /* The request has the version of a ring's entry, and then versions of records. The reply has
+     * the versions of the ACCs since the pause that were one of these records, or that followed
+     * directly on this entry. A node of release 0.9.0 answers QUO_GONE. */
+    QUO_SNAPSHOT_ACCEPTED = 8,
 };
 #define QUO_SNAPSHOT_ITEM_SIZE (QUO_VERSION_SIZE + 4u) /* id | be32 ms left if it stays unused */
 

@@ -3,8 +3,8 @@
  * A version orders the writes of one key; the same type is a Paxos ballot. Lexicographic order of
  * (hlc, node). hlc = 48 bits of milliseconds since 1970 | 16 bits of counter (Kulkarni et al.,
  * "Logical Physical Clocks", OPODIS 2014). node = 64 random bits, drawn per event loop per process
- * start, so that no two clocks ever make the same version. {0,0} means "none" and is below all
- * others.
+ * start, so that no two clocks ever make the same version; a proxy puts its place into 16 of them
+ * [P18]. {0,0} means "none" and is below all others.
  *
  * Threads: a quo_hlc belongs to one thread. All else is pure.
  */

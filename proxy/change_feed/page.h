@@ -37,6 +37,7 @@ struct quo_changes_page {
     bool has_moved;  /* A cursor has moved in some round. */
     bool awaits_all; /* A late node was needed as a witness, so no round goes on without them. */
     uint8_t rounds;
+    struct quo_waited waited;
     uint32_t pauses;
     struct quo_changes_answer failure; /* The answer if the time ends without progress. */
 

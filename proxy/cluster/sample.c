@@ -95,8 +95,9 @@ void quo_sample_estimate_plan_size(const struct quo_sample *sample, uint32_t nod
         all += size->copies[i];
     }
     size->is_sampled = sample->count > 0 || size->each > 0 || all == 0;
-    size->bytes = each * all;
+    size->bytes = QUO_MAX(each * all, size->each * all + size->excess);
     /* Partitions that move to a node at once take each step together, within a second. */
-    size->seconds =
-        QUO_MAX(each * most_copies / QUO_MEND_RATE, most / QUO_MOVES_NODE_MAX) + LEAST_S;
+    size->seconds = QUO_MAX(QUO_MAX(each * most_copies, size->excess) / QUO_MEND_RATE,
+                            most / QUO_MOVES_NODE_MAX) +
+                    LEAST_S;
 }

@@ -345,6 +345,7 @@ static bool would_undo_stored_map(const struct quo_map *own, const struct quo_ma
 
     return own->epoch > kept->epoch && !own->plan.accept_loss &&
            (quo_map_find_undone_namespace(kept, own) != NULL ||
+            !quo_closings_equal(&kept->closings, &own->closings) ||
             quo_map_check_no_moves_lost(kept, own, why, sizeof why) != QUO_OK);
 }
 
@@ -418,6 +419,15 @@ static void read_stored_map(struct quo_update *update)
 bool quo_updates_is_map_in_state_store(const struct quo_updates *updates)
 {
     return updates->state->service != NULL || quo_map_cluster_namespace(updates->map) != NULL;
+}
+
+void quo_updates_find_informed(const struct quo_updates *updates, const struct quo_map *map,
+                               uint32_t epoch, bool ret[QUO_NODES_MAX])
+{
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        const int own = quo_map_node(updates->map, map->nodes[i].replica);
+        ret[i] = own >= 0 && updates->node_epochs[own] >= epoch;
+    }
 }
 
 static void begin_map_update(struct quo_updates *updates, bool is_alone,

@@ -54,6 +54,10 @@ void quo_update_begin(struct quo_updates *updates, quo_update_decide_fn *decide,
 /* Changes nothing, and sends the newest map to all nodes, so that `node_epochs` is up to date. */
 void quo_update_send_map_to_nodes(struct quo_updates *updates, quo_updated_fn *done, void *context);
 
+/* Sets, for each node of `map`, whether it has confirmed a map of this epoch or a newer one. */
+void quo_updates_find_informed(const struct quo_updates *updates, const struct quo_map *map,
+                               uint32_t epoch, bool ret[QUO_NODES_MAX]);
+
 /* Returns whether the state holds the newest map. Without an external service, that is so only
  * after the first change. */
 bool quo_updates_is_map_in_state_store(const struct quo_updates *updates);

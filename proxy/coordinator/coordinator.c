@@ -54,6 +54,7 @@ static void turn(struct quo_coordinator *c, uint64_t now_us, struct quo_effects 
         .restarts = get->outcome.restarts,
         .fresh = get->options.fresh,
         .seen = get->query.seen,
+        .may_forward = get->options.may_forward,
         .found = may_be_eventual(get) ? get->query.newest : QUO_VERSION_NONE,
         .hidden = quo_version_equal(get->query.eventual, get->query.newest) ? QUO_VERSION_NONE
                                                                             : get->query.eventual,
@@ -94,6 +95,7 @@ static void become_get(struct quo_coordinator *c)
         .spread_us = rmw->options.round_trip_us,
         .seed = rmw->options.seed,
         .fresh = rmw->options.fresh,
+        .may_forward = rmw->options.may_forward,
         .first_round = rmw->round,
         .round_trips = rmw->outcome.receipt.round_trips,
         .hedges = rmw->outcome.receipt.hedges,
@@ -163,7 +165,7 @@ static bool lacks_session(const struct quo_rmw *rmw)
         quo_version_is_none(newest) && !rmw->has_adopted ? newest : rmw->fetch.kept_changed;
 
     if (rmw->options.purpose != QUO_RMW_READ || !quo_read_keeps_session(&rmw->options.want) ||
-        has_failed(rmw))
+        has_failed(rmw) || (rmw->phase == QUO_RMW_FORWARD && QUO_MUTANT(RIVAL_READS_FOR_SESSION)))
         return false;
     return quo_version_compare(changed, fresh->least) < 0 ||
            (fresh->low_weak != 0 && changed.hlc <= fresh->low_weak);

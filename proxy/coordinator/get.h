@@ -69,6 +69,7 @@ struct quo_get_options {
     struct quo_slice known;     /* [R8] A record without its value; only quo_get_init reads it. */
     bool look_further;          /* once it has answered, if it is not strong */
     bool look_at_all;           /* likewise, at all replicas */
+    bool may_forward;           /* As a proposer, it may go to one that preempts it [P19]. */
     /* Of one that goes on after it was a read-modify-write, as in quo_rmw_options: */
     uint16_t first_round;
     uint8_t round_trips;

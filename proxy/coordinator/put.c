@@ -260,6 +260,12 @@ static bool try_above_promise(struct quo_put *put, struct quo_effects *effects)
     return true;
 }
 
+/* [S14] From afar, every new version may arrive below a busy writer's next promise. */
+static bool is_chasing_promises(const struct quo_put *put)
+{
+    return put->outcome.restarts >= QUO_FORWARD_AFTER && !QUO_MUTANT(WEAK_WRITE_CHASES_PROMISE);
+}
+
 static void judge_store(struct quo_put *put, uint64_t now_us, struct quo_effects *effects)
 {
     enum quo_vote acks = quo_put_vote(put, &put->acks);
@@ -276,8 +282,9 @@ static void judge_store(struct quo_put *put, uint64_t now_us, struct quo_effects
             (void)quo_put_seek_adoption(put, now_us, effects);
         return;
     }
-    if (quo_put_try_other_clock(put, effects) || try_above_promise(put, effects) ||
-        quo_put_seek_adoption(put, now_us, effects))
+    if (quo_put_try_other_clock(put, effects) ||
+        (is_chasing_promises(put) && quo_put_seek_adoption(put, now_us, effects)) ||
+        try_above_promise(put, effects) || quo_put_seek_adoption(put, now_us, effects))
         return;
     if (may_fall_back(put)) {
         hurry(put, now_us, effects);

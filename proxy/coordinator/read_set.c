@@ -62,7 +62,8 @@ static bool may_count(const struct quo_read_set_row *row, const struct quo_read_
 }
 
 void quo_read_set_merge_partition_row(struct quo_read_set_row *row,
-                                      const struct quo_read_set_row *own, quo_quorums quorums)
+                                      const struct quo_read_set_row *own, quo_quorums quorums,
+                                      bool is_leaving)
 {
     if (own->counted == 0)
         return;
@@ -73,8 +74,7 @@ void quo_read_set_merge_partition_row(struct quo_read_set_row *row,
     }
     row->entry.epoch = QUO_MAX(row->entry.epoch, own->entry.epoch);
     quorums |= quo_quorums_of_growth(&row->entry.growth);
-    if ((!quo_read_set_has_quorums(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM)) &&
-        may_count(row, own))
+    if ((!is_leaving || !quo_read_set_has_quorums(row, quorums)) && may_count(row, own))
         row->counted |= own->counted;
 }
 
@@ -92,7 +92,7 @@ void quo_read_set_keep_old_replicas(struct quo_read_set_row *row, quo_quorums qu
     for (quorums |= quo_quorums_of_growth(&row->entry.growth); quorums != 0; quorums &= quorums - 1)
         is_proven &= quo_read_set_has_quorums(row, quorums & -quorums) ||
                      !quo_read_set_has_quorums(&old, quorums & -quorums);
-    row->counted = old.counted;
+    row->counted = (uint16_t)(old.counted | QUO_READ_SET_MOVING);
     if (is_proven)
         row->entry = old.entry;
 }

@@ -4,6 +4,10 @@
 
 #include "quorate/snapshot.h"
 
+/* This spare bit of a row's `counted` says that the partition was moving. Nodes ignore it. */
+#define QUO_READ_SET_MOVING (1u << 15)
+_Static_assert(QUO_ENTRY_MEMBERS_MAX <= 15, "no member has that bit");
+
 /* A set of read quorums: a bit for each pair of N and Rs. */
 typedef uint64_t quo_quorums;
 
@@ -20,10 +24,11 @@ quo_quorums quo_quorums_of_growth(const struct quo_growth *growth);
 bool quo_read_set_has_quorums(const struct quo_read_set_row *row, quo_quorums quorums);
 
 /* Merges one node's report, `own`, into `row`, which starts zeroed. Only replicas with the newest
- * entry count, and no more are added once they satisfy all `quorums` [I3]. A new replica of a
- * growth counts only once all old ones do, so the caller offers each report twice. */
+ * entry count, and one that is leaving only if the row lacks one of `quorums` [I3]. A new replica
+ * of a growth counts only once all old ones do, so the caller offers each report twice. */
 void quo_read_set_merge_partition_row(struct quo_read_set_row *row,
-                                      const struct quo_read_set_row *own, quo_quorums quorums);
+                                      const struct quo_read_set_row *own, quo_quorums quorums,
+                                      bool is_leaving);
 /* Takes the new replicas of a move out of a finished row, because they have not listed all that
  * they hold [Y12]. They have shown that the move had not ended, so every completed write is on a
  * quorum of the old list, and the row gets an entry with only that list. */

@@ -41,6 +41,8 @@ struct quo_event {
      * be used. */
     const struct quo_plan *newer;
     struct quo_version tag, next;
+    struct quo_version
+        changed; /* With the FORWARDED of a read, this is the record's last change. */
     enum quo_decision decision;
     uint16_t notes; /* APPLIED, with QUO_DECISION_NOTE: how many entries are to be noted */
     uint16_t note;  /* REPLY to a NOTE that was taken: which entry of the ring it was about */

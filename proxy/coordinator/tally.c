@@ -89,6 +89,7 @@ bool quo_tally_is_proof(enum quo_status refusal)
     case QUO_NOT_REPLICA:
     case QUO_BAD_KIND:
     case QUO_REMOVED:
+    case QUO_CLOSED:
     case QUO_SKEW:
     case QUO_BUSY:
     case QUO_DISK_FULL:

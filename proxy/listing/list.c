@@ -235,7 +235,8 @@ static bool take_keys(struct list *l, struct part *part)
             .is_held = (item.flags & QUO_RECORD_INTENT) != 0,
         };
         l->bytes += item.key.len + item.record.len;
-        l->unproven += l->want.proves_keys && (item.flags & QUO_RECORD_INTENT) != 0;
+        l->unproven += (l->want.proves_keys || !quo_version_is_none(l->want.snapshot)) &&
+                       (item.flags & QUO_RECORD_INTENT) != 0;
         stand_after(l, item.key);
     }
     return at == block->len;

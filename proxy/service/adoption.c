@@ -33,34 +33,17 @@ bool quo_adoption_begin(struct quo_service *service, const struct quo_op *write,
     read->adopts_for = quo_op_id(write, effect->round);
     read->above = effect->version.hlc;
     read->uses_reserve = write->uses_reserve;
+    read->mark = write->mark; /* [C13] It proposes the client's write. */
     return true;
 }
 
-void quo_adoption_init(struct quo_service *service, struct quo_op *read,
-                       const struct quo_plan *plan)
+static quo_members find_holders(const struct quo_receipt *receipt, const struct quo_plan *plan)
 {
-    struct quo_rmw_options options = {
-        .purpose = QUO_RMW_READ,
-        .want = read->want,
-        .now_us = read->started_us,
-        .round_trip_us = quo_hedge_typical_us(&service->phases),
-        .seed = quo_random(service->env),
-        .seen = quo_op_above(read),
-    };
-
-    QUO_INVARIANT(quo_record_peek(read->part[QUO_OP_REQUEST], &options.overtaken,
-                                  &options.overtaken_flags) == QUO_OK);
-    quo_coordinator_rmw(&read->coordinator, plan, &options);
-}
-
-static quo_members find_holders(const struct quo_rmw *rmw, const struct quo_plan *plan)
-{
-    const quo_members holders = quo_rmw_holders(rmw);
     quo_members found = 0;
 
-    for (uint8_t i = 0; i < rmw->plan.count; i++) {
-        for (uint8_t j = 0; j < plan->count && quo_members_has(holders, i); j++)
-            found |= plan->replica[j] == rmw->plan.replica[i] ? QUO_MEMBER(j) : 0;
+    for (uint8_t i = 0; i < receipt->replies; i++) {
+        for (uint8_t j = 0; j < plan->count; j++)
+            found |= plan->replica[j] == receipt->answered[i] ? QUO_MEMBER(j) : 0;
     }
     return found;
 }
@@ -82,7 +65,7 @@ void quo_adoption_end(struct quo_service *service, const struct quo_op *read)
         quo_drive_plan_of(service, write, &newer);
         event.newer = &newer;
     } else if (rmw->outcome.verdict <= QUO_VERDICT_ABSENT && order >= 0 && !read->no_memory) {
-        event.members = find_holders(rmw, plan);
+        event.members = find_holders(&rmw->outcome.receipt, plan);
         event.status = order > 0 ? QUO_SUPERSEDED : QUO_OK;
     }
     quo_drive(service, write, &event);

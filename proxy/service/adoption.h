@@ -9,9 +9,6 @@
  */
 bool quo_adoption_begin(struct quo_service *service, const struct quo_op *write,
                         const struct quo_effect *effect);
-/* Sets up the coordinator of such a read. */
-void quo_adoption_init(struct quo_service *service, struct quo_op *read,
-                       const struct quo_plan *plan);
 /* Call this when the read has its outcome. The write may be over afterwards. */
 void quo_adoption_end(struct quo_service *service, const struct quo_op *read);
 

@@ -20,11 +20,12 @@ struct quo_engine_options {
     uint64_t write_buffer_bytes;
     uint64_t changes_bytes;      /* that the tables of QUO_FAMILY_CHANGES may take */
     uint64_t disk_reserve_bytes; /* New data leaves these free, and commits a third of them. */
+    uint64_t erase_every_ms;     /* between two rewrites of all tables; 0: there are none */
     uint32_t reader_threads;     /* 1 to 64: for single keys, and as many again for ranges */
     uint32_t compaction_threads; /* 0: one */
     uint32_t open_tables_max;    /* 0: QUO_ENGINE_OPEN_TABLES */
     uint32_t reclaim_every_ms;   /* between two looks for space to get back; 0: there are none */
-    uint32_t partition_count;    /* used only to report progress */
+    uint32_t partition_count;    /* used only to report progress and sizes */
     bool saves_space;            /* the last level is compressed with zstd, not LZ4 */
     bool has_turns;              /* the owner calls end_turn; else each load starts at once */
     /* Entries and deletion marks after which a range gives way if another one waits for a reader.

@@ -51,12 +51,13 @@ static enum quo_status name(const struct quo_replica_addition *addition, uint64_
         .ring = slot->ring, .hist_from = slot->keyed_from, .keyed_from = slot->keyed_from};
     struct quo_ring_entry found;
 
-    if (quo_ring_find(slot->ring, &addition->opid, &found)) {
-        *ret_replayed = found.digest == addition->digest;
-        return *ret_replayed ? QUO_OK : QUO_KEY_REUSED;
-    }
-    if (addition->note == QUO_NOTE_SAME || addition->note == QUO_NOTE_OTHER) {
-        *ret_replayed = addition->note == QUO_NOTE_SAME;
+    const bool is_in_ring = quo_ring_find(slot->ring, &addition->opid, &found);
+    if (is_in_ring || addition->note == QUO_NOTE_SAME || addition->note == QUO_NOTE_OTHER) {
+        if (quo_closed_may_have_undone(addition->restored_ms,
+                                       is_in_ring ? found.at.hlc : addition->note_hlc))
+            return QUO_HISTORY_LOST;
+        *ret_replayed =
+            is_in_ring ? found.digest == addition->digest : addition->note == QUO_NOTE_SAME;
         return *ret_replayed ? QUO_OK : QUO_KEY_REUSED;
     }
     if (must_seek_note(addition, noted))

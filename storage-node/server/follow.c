@@ -28,6 +28,7 @@ static void add_namespace(struct quo_server *server, const struct quo_namespace 
 
 void quo_follow_adopt_namespaces(struct quo_server *server, const struct quo_map *map)
 {
+    quo_closings_copy(server->closings, &map->closings);
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         struct quo_namespace *known = find_namespace(server, map->namespaces[i].id);
         if (known != NULL)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "api/base/list.h"
+#include "quorate/ring.h"
 #include "storage-node/server/internal.h"
 
 #define MS UINT64_C(1000)
@@ -66,6 +67,7 @@ static void free_if_ended_and_unused(struct quo_server *server, struct quo_snaps
         return;
     if (snapshot->of != NULL)
         server->store->ops->snapshot_free(server->store, snapshot->of);
+    free(snapshot->accepted);
     free(snapshot->least_n);
     free(snapshot);
 }
@@ -110,9 +112,14 @@ static enum quo_status pause_commits(struct quo_server *server, uint64_t peer, u
     const bool may_pause =
         server->serving && !server->draining && find_snapshot(server, name) == NULL;
     struct quo_snapshot *snapshot = may_pause ? malloc(sizeof *snapshot) : NULL;
-    if (snapshot == NULL)
+    struct quo_accepted *accepted =
+        snapshot != NULL ? malloc(QUO_SNAPSHOT_ACCEPTED_MAX * sizeof *accepted) : NULL;
+    if (accepted == NULL) {
+        free(snapshot);
         return QUO_BUSY;
+    }
     *snapshot = (struct quo_snapshot){
+        .accepted = accepted,
         .next = server->snapshots.first,
         .id = name,
         .state = QUO_SNAPSHOT_AWAITS_COMMIT,
@@ -217,6 +224,55 @@ static void send_snapshot_list(struct quo_server *server, uint64_t peer, uint64_
     send_answer(server, peer, id, QUO_OK, quo_slice(items, len));
 }
 
+struct quo_accepted quo_accepted_from_record(struct quo_slice bytes)
+{
+    struct quo_record record;
+
+    QUO_REQUIRE(quo_record_decode(bytes, &record) == QUO_OK);
+    for (size_t i = quo_ring_count(record.ring); i-- > 0;) {
+        const struct quo_version at = quo_ring_at(record.ring, i).at;
+
+        if (at.hlc != record.version.hlc)
+            return (struct quo_accepted){record.version, at};
+    }
+    return (struct quo_accepted){.version = record.version};
+}
+
+void quo_snapshots_note_accepted(struct quo_server *server, const struct quo_accepted *accepted)
+{
+    for (struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
+        if (at->accepted_count < QUO_SNAPSHOT_ACCEPTED_MAX)
+            at->accepted[at->accepted_count++] = *accepted;
+    }
+}
+
+static bool is_asked_for(const struct quo_accepted *accepted, const struct quo_version *asked,
+                         size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (quo_version_equal(i == 0 ? accepted->follows : accepted->version, asked[i]))
+            return true;
+    }
+    return QUO_MUTANT(SNAPSHOT_ACCEPTED_ALL);
+}
+
+/* Writes the reply to QUO_SNAPSHOT_ACCEPTED, and returns its length. */
+static size_t find_accepted(const struct quo_snapshot *snapshot, struct quo_slice question,
+                            uint8_t out[QUO_SNAPSHOT_VERSIONS_MAX * QUO_VERSION_SIZE])
+{
+    struct quo_version asked[1 + QUO_SNAPSHOT_VERSIONS_MAX];
+    const size_t count = QUO_MIN(question.len / QUO_VERSION_SIZE, QUO_COUNT(asked));
+    size_t found = 0;
+
+    for (size_t i = 0; i < count; i++)
+        asked[i] = quo_version_decode(question.data + i * QUO_VERSION_SIZE);
+    for (uint32_t i = 0; i < snapshot->accepted_count && found < QUO_SNAPSHOT_VERSIONS_MAX; i++) {
+        if (is_asked_for(&snapshot->accepted[i], asked, count))
+            quo_version_encode(snapshot->accepted[i].version, out + found++ * QUO_VERSION_SIZE);
+    }
+    return found * QUO_VERSION_SIZE;
+}
+
 static void dispatch_snapshot_command(struct quo_server *server, uint64_t peer, uint64_t id,
                                       const struct quo_msg_snapshot *message)
 {
@@ -225,6 +281,7 @@ static void dispatch_snapshot_command(struct quo_server *server, uint64_t peer, 
     const uint8_t step = message->step;
     struct quo_slice bytes = quo_slice(NULL, 0);
     enum quo_status status = QUO_OK;
+    uint8_t versions[QUO_SNAPSHOT_VERSIONS_MAX * QUO_VERSION_SIZE];
 
     if (step == QUO_SNAPSHOT_PAUSE) {
         status = pause_commits(server, peer, id, message->snapshot);
@@ -240,6 +297,8 @@ static void dispatch_snapshot_command(struct quo_server *server, uint64_t peer, 
         extend_snapshot_expiry(server, snapshot);
         bytes =
             quo_slice(snapshot->read_set, step == QUO_SNAPSHOT_OPEN ? snapshot->read_set_len : 0);
+    } else if (step == QUO_SNAPSHOT_ACCEPTED && state == QUO_SNAPSHOT_KEPT) {
+        bytes = quo_slice(versions, find_accepted(snapshot, message->read_set, versions));
     } else if (step == QUO_SNAPSHOT_END && snapshot != NULL) {
         end_snapshot(server, snapshot);
     } else {

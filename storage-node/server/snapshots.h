@@ -15,6 +15,12 @@ enum quo_snapshot_state {
     QUO_SNAPSHOT_ENDED, /* it is freed when its last reader is done */
 };
 
+/* An ACC that was acknowledged while a snapshot existed [I11]. */
+struct quo_accepted {
+    struct quo_version version;
+    struct quo_version follows; /* The newest entry of its ring that an earlier ballot has made. */
+};
+
 struct quo_snapshot {
     struct quo_snapshot *next;
     struct quo_version id;
@@ -26,6 +32,8 @@ struct quo_snapshot {
     uint32_t namespace_count;      /* how many namespaces the node knew when it was taken */
     uint64_t last_line;            /* where the list of changes ended then */
     uint32_t readers;              /* ranges under way */
+    uint32_t accepted_count;
+    struct quo_accepted *accepted; /* the first ones since the pause began */
     /* From KEPT on */
     uint8_t *least_n;  /* by partition: the smallest N for which this node is read */
     uint8_t *read_set; /* shares the allocation of `least_n` */
@@ -59,6 +67,10 @@ static inline bool quo_snapshot_is_node_in_read_set(const struct quo_snapshot *s
     return snapshot->least_n[partition] <= n;
 }
 
+/* Describes an ACC of this record, which must be well-formed. */
+struct quo_accepted quo_accepted_from_record(struct quo_slice record);
+/* Called when an ACC is acknowledged. It may complete a write that some snapshot has in part. */
+void quo_snapshots_note_accepted(struct quo_server *server, const struct quo_accepted *accepted);
 /* Called when a connection closes. Any pause that it requested ends with this turn. */
 void quo_snapshots_end_pauses_of_peer(struct quo_server *server, uint64_t peer);
 /* To be called before the turn's commit. */

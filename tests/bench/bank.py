@@ -1,4 +1,4 @@
-"""Transfers that share hot accounts, in Quorate and PostgreSQL. See README.md.
+"""Transfers and the example bank's payments, in Quorate and PostgreSQL. See README.md.
 
 Exit status: 0, or 1 if a transfer of Quorate failed or its accounts do not add up.
 """
@@ -6,10 +6,13 @@ import argparse
 import concurrent.futures
 import contextlib
 import dataclasses
+import json
 import mmap
 import pathlib
 import re
 import statistics
+import subprocess
+import sys
 import tempfile
 import time
 
@@ -20,7 +23,7 @@ from distance import check_books
 from distance_rows import RECORDS, Result, count_failed
 from places import read_balances
 from report import markdown_table, publish
-from systems import BIN, HERE, NAMESPACES, prepare, quorate_cluster
+from systems import BIN, HERE, ROOT, fill, http_request, namespaces, prepare, quorate_cluster
 
 CLIENTS = 64
 POSTGRES_CLIENTS = (8, CLIENTS)  # The better result counts.
@@ -37,6 +40,8 @@ COLLECT_SECONDS = 14
 ENGINE_COUNTS = ("rows", "lookups", "bytes")  # These follow the clock in bank_preload.c's page.
 OURS, OTHER = "Quorate", "--against"
 PREFIX = "case."
+LEDGER = "ledger/"  # The example bank's accounts and entries have this prefix.
+OPENING_BALANCE = 10**9
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,6 +52,7 @@ class Case:
     is_old: bool = False
     deletes_notes: bool = False
     fee: str = ""  # The name of an account that is in every transfer.
+    is_payment: bool = False  # It is a whole payment of the example bank, with its six lines.
 
     @property
     def turn(self) -> int:
@@ -54,7 +60,8 @@ class Case:
         return HISTORY * self.accounts // 2 // TURNS_A_DAY
 
     def options(self) -> list[object]:
-        return ["--keys", self.accounts, "--prefix", PREFIX, "--clients", CLIENTS,
+        return ["pay" if self.is_payment else "transfer", "--keys", self.accounts,
+                "--prefix", LEDGER if self.is_payment else PREFIX, "--clients", CLIENTS,
                 *(() if self.is_skewed else ("--uniform",)),
                 *(("--fee", PREFIX + self.fee) if self.fee else ())]
 
@@ -64,11 +71,13 @@ class Case:
         payer = f"random_zipfian(0, {last}, 1.001)" if self.is_skewed else f"random(0, {last})"
         payee = f"(:a + random(1, {last})) % {self.accounts}"
         ids, amounts = (f", {RECORDS + 1}", "-2, 1, 1") if self.fee else ("", "-1, 1")
-        return (f"\\set a {payer}\n\\set b {payee}\nselect transfer(gen_random_uuid(), "
-                f"array[:a, :b{ids}]::int[], array[{amounts}]);\n")
+        call = "pay(replace(gen_random_uuid()::text, '-', ''), :a, :b, 1)" if self.is_payment else \
+            f"transfer(gen_random_uuid(), array[:a, :b{ids}]::int[], array[{amounts}])"
+        return f"\\set a {payer}\n\\set b {payee}\nselect {call};\n"
 
 
-CASES = [Case("old accounts", is_old=True),
+CASES = [Case("the example bank's payment", is_old=True, is_payment=True),
+         Case("old accounts", is_old=True),
          Case("old accounts, a day later", is_old=True, deletes_notes=True),
          Case("new accounts"), Case("Zipfian payers", is_skewed=True), Case("ten accounts", 10),
          Case("a fee account in every transfer", fee="fee")]
@@ -80,9 +89,11 @@ class Proxies:
 
     def __init__(self, case: Case, programs: pathlib.Path) -> None:
         self.case, self.results, self.ended = case, list[Result](), 0.0
+        has_groups = case.is_payment and " 0.9." not in generators.run_tool(
+            [programs / "quorate-node", "--version"])
         self.cluster = cluster = quorate_cluster.Cluster(
             proxies=3, programs=programs,
-            namespaces=[{**namespace, "timeout_ms": 1000} for namespace in NAMESPACES],
+            namespaces=[{**namespace, "timeout_ms": 1000} for namespace in namespaces(has_groups)],
             node_settings=f"collect_every_ms = {COLLECT_SECONDS}000;" if case.deletes_notes else "")
         cluster.write_map(
             proxies=[{"name": proxy.name, "host": "127.0.0.1", "port": cluster.ports.take()}
@@ -112,6 +123,25 @@ class Proxies:
                 "written": nodes[0].metric("quorate_node_stores_total"),
                 "deleted": nodes[0].metric("quorate_node_collected_total")}
 
+    def open_accounts(self) -> None:
+        """Gives each account of the example bank its opening balance from the vault, with an
+        entry."""
+        sums = {f"{number:08}": OPENING_BALANCE for number in range(self.case.accounts)}
+        sums["vault"] = -sum(sums.values())
+        fill(self.addresses()[0], (
+            http_request("PUT", f"/v1/kv/bank/{LEDGER}{key}?timeout=30s", json.dumps(one).encode())
+            for name, amount in sums.items() for key, one in (
+                (name, amount), (f"{name}/0/opening", {"payee": name, "amount": amount}))))
+
+    def audit(self) -> str | None:
+        """The example itself checks the books, so the generator cannot stray from its keys."""
+        run = subprocess.run(
+            [sys.executable, "-B", ROOT / "api/examples/bank/bank.py", "audit"], text=True,
+            env={"PYTHONPATH": str(ROOT / "api/clients/python"),
+                 "QUORATE_URL": f"http://127.0.0.1:{self.addresses()[0]}"},
+            capture_output=True, check=False)
+        return (run.stdout + run.stderr)[:500] if run.returncode else None
+
     def transfer(self, seconds: int | None) -> Result:
         """Takes a turn of that length, or else one of the history."""
         if self.results and self.results[-1]["deleted"]:
@@ -120,7 +150,7 @@ class Proxies:
         if self.case.deletes_notes:
             self.page[0] += TURN_SECONDS
         limit = ("--seconds", seconds) if seconds else ("--seconds", 600, "--count", self.case.turn)
-        result: Result = generators.ycsb(self, "transfer", *self.case.options(), "--spread", *limit)
+        result: Result = generators.ycsb(self, *self.case.options(), "--spread", *limit)
         machine.settle([process.pid for process in self.cluster.processes()], 60)
         self.ended = time.monotonic()
         count = max(result["applied"] + result["conflicts"], 1)
@@ -133,9 +163,10 @@ class Proxies:
         case, failed = self.case, count_failed(self.results)
         if case.deletes_notes and mean(measured, "deleted") < 0.9 * mean(measured, "written"):
             return "fewer notes were deleted than written"
-        return check_books(read_balances(self.addresses()[0], PREFIX),
-                           case.fee and PREFIX + case.fee,
-                           self.results) or (f"{failed} failed" if failed else None)
+        fault = self.audit() if case.is_payment else check_books(
+            read_balances(self.addresses()[0], PREFIX), case.fee and PREFIX + case.fee,
+            self.results)
+        return fault or (f"{failed} failed" if failed else None)
 
 
 def costs(before: list[float], after: list[float], count: float) -> dict[str, float]:
@@ -217,6 +248,8 @@ def measure_case(case: Case, arguments: argparse.Namespace) -> tuple[dict[str, l
         for name, folder in programs.items():
             builds[name] = Proxies(case, folder)
             stack.enter_context(builds[name].cluster)
+            if case.is_payment:
+                builds[name].open_accounts()
         results = measure_turns(builds, theirs, case, arguments)
         faults = [f"{case.name}, {name}: {fault}" for name, ours in builds.items()
                   if (fault := ours.find_fault(results[name]))]

@@ -17,4 +17,32 @@ begin
     insert into transfers(key, sums) values (k, made);
     return made;
 end $$;
+-- The example bank's payment: a marker, two balances, two entries and a message.
+create table booked(payment text primary key, record text not null);
+create table ledger(account int, made_at timestamptz, payment text, record text not null,
+                    primary key (account, made_at, payment));
+create table unsent(payment text primary key, record text not null);
+create function pay(name text, payer int, payee int, amount bigint) returns bigint
+language plpgsql as $$
+declare
+    made text := format('{"payment": "%s", "payer": "%s", "payee": "%s", "amount": %s}', name,
+                        lpad(payer::text, 8, '0'), lpad(payee::text, 8, '0'), amount);
+    account int; total bigint; rest bigint;
+begin
+    insert into booked values (name, made) on conflict do nothing;
+    if not found then
+        if (select record from booked where payment = name) <> made then
+            raise 'there already is a payment %', name;
+        end if;
+        return (select balance from accounts where id = payer);
+    end if;
+    foreach account in array array[least(payer, payee), greatest(payer, payee)] loop
+        update accounts set balance = balance + case id when payer then -amount else amount end
+            where id = account returning balance into strict total;
+        if account = payer then rest := total; end if;
+    end loop;
+    insert into ledger values (payer, now(), name, made), (payee, now(), name, made);
+    insert into unsent values (name, made);
+    return rest;
+end $$;
 vacuum analyze;

@@ -18,7 +18,6 @@ import random
 import re
 import statistics
 import tempfile
-import time
 import typing
 
 import generators
@@ -55,6 +54,7 @@ class Site:
     def __init__(self, cluster: typing.Any) -> None:
         self.cluster, self.port = cluster, cluster.proxies[0].http_port
         self.ids = collections.defaultdict[object, list[str]](list)
+        self.originals: list[str] = []
         self.faults = 0
 
     def send(self, lines: list[Line]) -> list[tuple[Line, typing.Any]]:
@@ -78,6 +78,16 @@ class Site:
             process.terminate()
             process.start()
         self.cluster.wait_for_links()
+
+    def take_original(self) -> str:
+        """Returns the path of a new post that has not been copied yet."""
+        if not self.originals:
+            lines: list[Line] = [{"op": "append", "key": f"o{number}", "value": TEXT,
+                                  "content-type": TYPE, "idempotency-key": os.urandom(16).hex()}
+                                 for number in range(100)]
+            self.originals = [f"/v1/timelines/social/{line['key']}/entries/{one['document']['id']}"
+                              for line, one in reversed(self.send(lines))]
+        return self.originals.pop()
 
     def newest(self, names: list[str]) -> list[str]:
         return heapq.nlargest(PAGE, (one for name in names for one in self.ids[name]))
@@ -157,14 +167,11 @@ def original(_: Site, authors: list[int]) -> Exchange:
             ['{"id":'])
 
 
-def copies(_: Site, authors: list[int]) -> Exchange:
-    """The generator cannot pass the original's id on, so this makes one of the same form."""
-    line = json.dumps({"op": "append", "content-type": TYPE, "value": TEXT, "level": "eventual",
-                       "ns": "social", "key": "p%d",
-                       "id": f"{time.time_ns() // 10 ** 6:012x}0000{os.urandom(24).hex()}"},
-                      separators=(",", ":"))
-    return (http_request("POST", "/v1/batch", "\n".join(line % one for one in authors).encode()),
-            [f'"succeeded":{len(authors)},'])
+def copies(site: Site, authors: list[int]) -> Exchange:
+    """The generator cannot pass the original's id on, so this copies one that was made before."""
+    return (http_request("POST", f"{site.take_original()}:copy?level=eventual",
+                         json.dumps({"names": [f"p{one}" for one in authors]}).encode()),
+            ['{"deleted":false}'])
 
 
 @dataclasses.dataclass(frozen=True)
@@ -233,10 +240,18 @@ def fill_postgres(theirs: postgres.Postgres, authors: int) -> None:
         checkpoint;""")
 
 
+def measure_postgres(theirs: postgres.Postgres, script: str, clients: int,
+                     seconds: int) -> tuple[float, float]:
+    """Returns the rate, and the primary's microseconds for each operation."""
+    before = theirs.cpu_seconds()[0]
+    rate = theirs.measure(script, clients, seconds)
+    return rate, 1e6 * (theirs.cpu_seconds()[0] - before) / max(rate * seconds, 1)
+
+
 def measure_row(site: Site, theirs: postgres.Postgres, row: Row,
                 arguments: argparse.Namespace) -> list[str]:
     authors, seconds = arguments.authors, arguments.seconds
-    script, rounds = row.script(authors), []
+    script, rounds, by_busiest = row.script(authors), [], []
     # This warms the caches, which the restart has emptied, and takes longer with more authors.
     warming = max(1, authors // 1000)
     site.choose(row.exchanges(site, authors, warming))
@@ -244,11 +259,15 @@ def measure_row(site: Site, theirs: postgres.Postgres, row: Row,
     # The systems take turns, so that a slow minute hits both.
     for _ in range(arguments.rounds):
         site.choose(row.exchanges(site, authors, seconds))
-        rounds.append((*site.measure(seconds, len(row.steps)),
-                       max(theirs.measure(script, one, seconds) for one in POSTGRES_CLIENTS)))
+        rate, *cost = site.measure(seconds, len(row.steps))
+        their_rate, primary_us = max(measure_postgres(theirs, script, clients, seconds)
+                                     for clients in POSTGRES_CLIENTS)
+        rounds.append((rate, *cost, their_rate))
+        by_busiest.append(primary_us / max(sum(cost) / len(site.cluster.nodes), 1))
     ratios = [one[0] / max(one[-1], 1) for one in rounds]
     return [row.name, *(f"{statistics.median(column):,.0f}" for column in zip(*rounds)),
-            f"**{statistics.median(ratios):.2f}**", f"{min(ratios):.2f} to {max(ratios):.2f}"]
+            f"**{statistics.median(ratios):.2f}**", f"{min(ratios):.2f} to {max(ratios):.2f}",
+            f"{statistics.median(by_busiest):.2f}"]
 
 
 def compare(site: Site, rows: list[Row], arguments: argparse.Namespace) -> str:
@@ -260,7 +279,8 @@ def compare(site: Site, rows: list[Row], arguments: argparse.Namespace) -> str:
         fill_postgres(theirs, arguments.authors)
         site.fill(social_data(arguments.authors))
         return markdown_table(
-            ["per second", "Quorate", "proxy µs", "nodes µs", "PostgreSQL", "ratio", "its range"],
+            ["per second", "Quorate", "proxy µs", "nodes µs", "PostgreSQL", "ratio", "its range",
+             "busiest"],
             [measure_row(site, theirs, row, arguments) for row in rows], True)
     finally:
         theirs.remove()

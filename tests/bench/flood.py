@@ -27,7 +27,7 @@ from flood_work import WORK
 from report import markdown_table
 from systems import BIN, fill, http_request, prepare, write_requests
 
-POSTS, BATCH_LINES = 50000, 200
+POSTS, BATCH_LINES, COPIED_POSTS = 50000, 200, 500
 PHASE_SECONDS = 5  # The measurements before a flood take at most this long.
 SLICE_SECONDS = 3  # The cluster's own work is measured in slices, and the worst one counts.
 QUIET_SECONDS = 1.2  # After this long, a proxy has forgotten that the bank is active.
@@ -60,6 +60,19 @@ def batches() -> typing.Iterator[bytes]:
             "op": "append", "ns": "social", "key": f"u{random.randrange(10000)}",
             "level": "eventual", "value": os.urandom(100).hex()
         }) for _ in range(BATCH_LINES)).encode(), LINES)
+
+
+def post_path(number: int) -> str:
+    return f"/v1/timelines/social/author/entries/{number + 1:032x}"
+
+
+def copies() -> typing.Iterator[bytes]:
+    """Each edit makes the next copies of its post real writes again."""
+    for number in range(COPIED_POSTS):
+        names = [f"u{user}" for user in random.sample(range(10000), 1000)]
+        yield http_request("POST", f"{post_path(number)}:copy?level=eventual",
+                           json.dumps({"names": names}).encode())
+        yield http_request("PUT", post_path(number), os.urandom(200))
 
 
 def listings() -> typing.Iterator[bytes]:
@@ -97,6 +110,7 @@ FEEDS = {"small": Feed(small_writes, (64, 512), 10000),
          "large": Feed(large_values, (4, 16), 320),
          "photos": Feed(photos, (4, 32), CLIENTS),
          "batches": Feed(batches, (4, 32), 2000, ("--body", '"failed":0,"unknown":0')),
+         "copies": Feed(copies, (4, 32), 2000),
          "listings": Feed(listings, (4, 16), 2000),
          "homes": Feed(home_feeds, (4, 32), 2000, ("--body", '"timeline"')),
          "gets": Feed(feeds_and_gets, (4, 32), 2000)}
@@ -121,6 +135,9 @@ POSTGRES_CLIENTS = 48  # of the bank, and of the flood
 def fill_for(feed: Feed, port: int) -> None:
     if feed.requests is photos:
         put_photos(port)
+    if feed.requests is copies:
+        fill(port, (http_request("POST", post_path(number).replace("/entries/", "?level=all&id="),
+                                 os.urandom(200)) for number in range(COPIED_POSTS)))
     if feed.requests in (listings, feeds_and_gets):
         fill(port, (http_request("PUT", f"/v1/kv/social/post%2F{number:06}?timeout=30s",
                                  os.urandom(150).hex().encode()) for number in range(POSTS)))

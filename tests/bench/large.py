@@ -283,7 +283,8 @@ def measure_follower(site: Site) -> Figures:
         site.load("put", range(100), namespace="bank")
         said = copy(site.folder / "increment", "--since", site.folder / "full")
         assert " 100 changes" in said, f"the increment is not of 100 changes: {said}"
-        assert second.proxies[0].get(f"/v1/kv/bank/{key(99)}")[0] == 200, "the mirror lags"
+        assert second.proxies[0].get(f"/v1/kv/bank/{key(99)}?level=eventual")[0] == 200, \
+            "the mirror lags"
     began, told = time.monotonic(), list[str]()
     while not told or not page["complete"]:
         page = page_since(page["position"])

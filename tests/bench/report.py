@@ -56,10 +56,20 @@ class Results:
         middle = statistics.median(rates)
         marks = " ".join(filter(None, [
             "loaded" if any(run["loaded"] for run in runs) else "",
-            *(self.ycsb_marks(row_id) if "writes" in runs[0] else [])]))
+            *(self.ycsb_marks(row_id) if "writes" in runs[0] else []),
+            self.share_of_postgres(row_id)]))
         return [row_id, f"{middle:,.0f}", f"{spread_of(rates):.0%}", self.cost(row_id),
                 *(self.time(row_id, field) for field in ("p50_us", "p99_us", "p999_us")),
                 f"{sum(bad(run) for run in runs):,}", marks]
+
+    def share_of_postgres(self, row_id: str) -> str:
+        """Compares one of Quorate's statements with PostgreSQL's cheapest, by processor time."""
+        costs = {one: statistics.median(cpu_us(run) for run in self.runs[one])
+                 for one in self.groups.get("statements", []) if ": statement" in one}
+        theirs = [cost for one, cost in costs.items() if one.startswith("postgres")]
+        if not (row_id.startswith("quorate") and costs.get(row_id) and theirs):
+            return ""
+        return f"{min(theirs) / costs[row_id]:.2f} of PostgreSQL"
 
     def ycsb_marks(self, row_id):
         runs = self.runs[row_id]

@@ -2,15 +2,15 @@
 import generators
 from peers import Etcd, MongoDB, Redis
 from row import Row
-from statements import Database, statement_rows
+from statements import CACHED, UNCACHED, Database, Grouped, Uncached, statement_rows
 from systems import (LAST, VALUE_BYTES, EarlierRelease, Quorate, http_request, path_of, value,
                      write_requests)
 from ycsb_rows import pause_rows, ycsb_rows
 
 CONNECTIONS = 64
-SYSTEMS = {"quorate": Quorate, LAST: EarlierRelease, "etcd": Etcd, "redis": Redis,
-           "mongodb": MongoDB, "postgres": Database}
-PEERS = tuple(SYSTEMS)[1:]
+SYSTEMS = {"quorate": Quorate, UNCACHED: Uncached, CACHED: Grouped, LAST: EarlierRelease,
+           "etcd": Etcd, "redis": Redis, "mongodb": MongoDB, "postgres": Database}
+PEERS = tuple(name for name in SYSTEMS if not name.startswith("quorate"))
 
 
 def level_row(data, level, method):

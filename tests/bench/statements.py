@@ -6,10 +6,29 @@ import generators
 import machine
 import postgres
 from row import Context, Row
-from systems import LAST, VALUE_BYTES, System, fill, http_request, quorate_cluster, value
+from systems import LAST, VALUE_BYTES, Quorate, System, fill, http_request, quorate_cluster, value
 
 ENTRIES, PAGE, CLIENTS = 100, 20, 64  # Each account has ENTRIES.
 Result: typing.TypeAlias = dict[str, typing.Any]
+UNCACHED, CACHED = "quorate, uncached", "quorate, cached"
+
+
+class Grouped(Quorate):
+    """Each account is a key group, and the nodes' caches hold the pages of all accounts."""
+    cluster: typing.Any
+    has_groups = True
+    hit_rates = (0.8, 1.0)  # A row outside this range would not measure what its name says.
+
+    def count_pages(self) -> list[float]:
+        return [sum(node.metric(f"quorate_node_record_cache_head_{name}_total")
+                    for node in self.cluster.nodes) for name in ("hits", "misses")]
+
+
+class Uncached(Grouped):
+    """The caches are far too small, as in a large bank. Unlike no cache at all, that also costs
+    the work of filling them."""
+    node_settings = "record_cache_bytes = 131072;"
+    hit_rates = (0.0, 0.2)
 
 
 class Database(System):
@@ -34,7 +53,7 @@ class Database(System):
 
 
 def key_of(account: int, number: int) -> str:
-    return f"entry.{account}.{number:012}"
+    return f"entry/{account}/{number:012}"
 
 
 def accounts_in(keys: int) -> int:
@@ -53,9 +72,11 @@ def prepare(system: typing.Any, keys: int, step: str) -> None:
             vacuum analyze;
             checkpoint;""")
     elif step == "warm":
-        fill(system.port, (http_request("GET", f"/v1/kv/bank?prefix=entry.{account}.&values=1"
-                                        "&level=all&timeout=30s") for account in range(accounts)),
-             size=1 << 19)  # This size allows eight requests at a time.
+        for query in "limit=1000", f"order=key-desc&limit={PAGE}":
+            fill(system.port, (http_request("GET", f"/v1/kv/bank?prefix=entry/{account}/&{query}"
+                                            "&values=1&level=all&timeout=30s")
+                               for account in range(accounts)),
+                 size=1 << 19)  # This size allows eight requests at a time.
     else:
         fill(system.port, (http_request(
             "PUT", f"/v1/kv/bank/{key_of(account, number)}?level=all&timeout=30s", value(),
@@ -67,13 +88,27 @@ def listing(query: str, numbers: range, accounts: int) -> typing.Callable[[Conte
     """Each answer must have the entries with these numbers, in this order."""
     def run(context: Context) -> Result:
         requests = context.file(f"listing {query}", lambda: (http_request(
-            "GET", f"/v1/kv/bank?prefix=entry.{account}.&{query}&limit={PAGE}&values=1")
+            "GET", f"/v1/kv/bank?prefix=entry/{account}/&{query}&limit={PAGE}&values=1")
             for account in range(accounts)))
         answers = context.file(f"entries {query}", lambda: (
-            b"\n".join([*(key_of(account, number).encode() for number in numbers), value()])
+            b"\n".join([*(key_of(account, number).replace("/", "%2F").encode()
+                          for number in numbers), value()])
             for account in range(accounts)))
         result: Result = generators.load(context.system.port, requests, context.seconds, CLIENTS,
                                          "--answers", answers)
+        return result
+    return run
+
+
+def in_group(measure: typing.Callable[[Context], Result]) -> typing.Callable[[Context], Result]:
+    """Also checks that the caches had as many of the pages as the system's name says."""
+    def run(context: Context) -> Result:
+        system, before = context.system, context.system.count_pages()
+        result = measure(context)
+        hits, misses = (now - then for now, then in zip(system.count_pages(), before))
+        if not system.hit_rates[0] <= hits / max(hits + misses, 1) <= system.hit_rates[1]:
+            raise RuntimeError(f"the caches had {hits:.0f} of {hits + misses:.0f} pages, which "
+                               "does not fit this row: leave --keys at its default")
         return result
     return run
 
@@ -95,9 +130,11 @@ def statement_rows(keys: int) -> typing.Iterator[Row]:
     for system in ("quorate", LAST):
         yield Row(system, "sorted page, quorum", "statements",
                   listing("level=quorum&order=key", range(PAGE), accounts), data)
-    newest = range(ENTRIES - 1, ENTRIES - 1 - PAGE, -1)
-    yield Row("quorate", "statement", "statements",
-              listing("level=strong&order=key-desc", newest, accounts), data)
+    statement = listing("level=strong&order=key-desc", range(ENTRIES - 1, ENTRIES - 1 - PAGE, -1),
+                        accounts)
+    yield Row("quorate", "statement", "statements", statement, data)
+    for system in (UNCACHED, CACHED):
+        yield Row(system, "statement in a key group", "statements", in_group(statement), data)
     for clients in (8, CLIENTS):
         yield Row("postgres", f"statement, {clients} clients", "statements",
                   indexed_query(accounts, clients), data)

@@ -31,6 +31,12 @@ NAMESPACES = [{"id": 1, "name": "default", "kind": "mixed"},
               {"id": 4, "name": "lww", "kind": "lww"}]
 
 
+def namespaces(has_groups: bool) -> list[dict[str, object]]:
+    """With groups, `bank` has the depth that a trial gives it. Release 0.9.0 knows no groups."""
+    return [{**one, "group_depth": 2} if has_groups and one["name"] == "bank" else one
+            for one in NAMESPACES]
+
+
 def path_of(key):
     return f"/v1/kv/default/{key}"
 
@@ -146,11 +152,14 @@ class Quorate(System):
     dialect = "quorate"
     programs = BIN
     cluster = None
+    has_groups = False
+    node_settings = ""
 
     def start(self):
         if self.cluster is None:
             self.cluster = quorate_cluster.Cluster(
-                namespaces=NAMESPACES, programs=self.programs, proxy_settings="loops = 1;\n",
+                namespaces=namespaces(self.has_groups), programs=self.programs,
+                proxy_settings="loops = 1;\n", node_settings=self.node_settings,
                 environment={"QUORATE_NODE_MEMORY_BYTES": "auto"})
         self.cluster.start()
         self.port = self.cluster.proxies[0].http_port

@@ -87,6 +87,13 @@ class Report(unittest.TestCase):
         self.assertRegex(text, r"quorate: strong PUT +200 +100% +5000\.0 +0\.50 +1\.00 +2\.00 +0\n")
         self.assertRegex(text, r"etcd: put +40 .* 2  loaded$")
 
+    def test_a_statement_is_compared_with_the_cheaper_row_of_postgres(self):
+        for row, rate in (("quorate, cached: statement", 300), ("postgres: statement, 8", 400),
+                          ("postgres: statement, 64", 200)):
+            self.results.add({**run_of(row, rate), "group": "statements"})
+        self.assertEqual([self.results.cells(row)[-1] for row in self.results.groups["statements"]],
+                         ["0.75 of PostgreSQL", "", ""])
+
     def test_turns_make_one_measurement(self):
         whole = report.joined([run_of("", 100, 1000, lost=1), run_of("", 200, 9000, lost=2),
                                run_of("", 600, 2000, lost=0, loaded=True)])

@@ -318,6 +318,8 @@ static inline bool try_read_range(struct quo_range *range)
 
     range->load = (struct quo_load){.family = QUO_FAMILY_DATA, .done = load_done, .context = &done};
     engine->ops->range(engine, range);
+    if (range->is_short && range->heads != NULL)
+        quo_store_end_turn(engine);
     while (!done)
         pump_one(&mailbox);
     if (range->load.status != QUO_CORRUPT)
@@ -361,6 +363,7 @@ struct query {
     uint32_t passed_max; /* 0: there is no filter */
     struct quo_store_snapshot *snapshot;
     bool is_descending; /* This requires that nothing is passed over, and no gap. */
+    bool is_short;      /* So does this, and that only one partition is listed. */
 };
 
 static inline bool must_be_listed(const struct query *query, uint32_t number)
@@ -402,17 +405,19 @@ static inline bool try_list_page(struct query *query, bool may_use_index)
                                       .gap_lo = quo_slice(bounds[2], 4),
                                       .gap_hi = quo_slice(bounds[3], 4),
                                       .keys = keys};
-    struct quo_range range = {.snapshot = query->snapshot,
-                              .lo = quo_slice(bounds[0], 4),
-                              .hi = quo_slice(bounds[1], query->to % KEYS_PER_NS == 0 ? 0 : 4),
-                              .heads = (uint8_t *)heads,
-                              .head_len = sizeof *heads,
-                              .filter = query->passed_max > 0 ? &filter : NULL,
-                              .may_use_index = may_use_index,
-                              .is_descending = query->is_descending,
-                              .count_max = query->count_max,
-                              .bytes_max = 4 * LARGE_VALUE,
-                              .value_max = query->value_max};
+    struct quo_range range = {
+        .snapshot = query->snapshot,
+        .lo = quo_slice(bounds[0], 4),
+        .hi = quo_slice(bounds[1], query->to % KEYS_PER_NS == 0 && !query->is_short ? 0 : 4),
+        .heads = (uint8_t *)heads,
+        .head_len = sizeof *heads,
+        .filter = query->passed_max > 0 ? &filter : NULL,
+        .may_use_index = may_use_index,
+        .is_descending = query->is_descending,
+        .is_short = query->is_short,
+        .count_max = query->count_max,
+        .bytes_max = 4 * LARGE_VALUE,
+        .value_max = query->value_max};
     for (uint32_t i = QUO_MAX(query->from, query->gap_from); i < query->gap_to; i++)
         if (must_be_listed(query, i))
             keys[filter.key_count++] = quo_slice_copy(key_bytes[i % KEYS_PER_NS], key_of(i));

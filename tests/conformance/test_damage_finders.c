@@ -2,6 +2,7 @@
  * and right once the holes are healed. The mended table must also survive a compaction. */
 #define PARTITIONS 2u /* Each has many blocks, so a reader can fail far from where it began. */
 
+#include "storage-node/engine/rocksdb/state_rocksdb.h"
 #include "tests/conformance/modelled_store.h"
 
 #include "tests/support/seeds.h"
@@ -163,6 +164,26 @@ static bool descend_by_partitions(void)
     return list_keys((struct query){.is_descending = true}, false);
 }
 
+/* With turns, the loop first tries each page in memory, where only some of its blocks are. */
+static bool list_key_groups(bool is_descending)
+{
+    bool has_failed = false;
+
+    rocks_of(engine)->has_turns = true;
+    for (uint32_t i = PARTITIONS; i-- > 0 && !has_failed;) {
+        const struct query kind = {
+            .other_partitions = ~(1u << i), .is_descending = is_descending, .is_short = true};
+        has_failed = list_keys(kind, true);
+    }
+    rocks_of(engine)->has_turns = false;
+    return has_failed;
+}
+
+static bool descend_in_key_groups(void)
+{
+    return list_key_groups(true);
+}
+
 static bool scan_records(struct quo_range range)
 {
     range.hi = quo_slice_of("\xff");
@@ -217,6 +238,7 @@ static const struct {
     {"listing by partitions", list_by_partitions},
     {"descending listing by the index", descend_by_index},
     {"descending listing by partitions", descend_by_partitions},
+    {"descending listing of key groups", descend_in_key_groups},
     {"repair", scan_for_repair},
     {"short range", scan_as_short_range},
     {"snapshot", scan_snapshot},
@@ -299,6 +321,23 @@ TEST(no_key_is_lost_whoever_finds_a_damaged_block_of_records)
             assert_in_range(met, 1, TABLES);
         }
     }
+}
+
+TEST(pages_of_key_groups_are_whole_whichever_blocks_are_in_memory)
+{
+    struct quo_replaced found;
+
+    chance = 1;
+    make_store();
+    for (int round = 0; round < 8; round++) {
+        open_store(0);
+        for (int i = 0; i < round * round; i++)
+            assert_true(try_read(draw_below(KEYS), &found));
+        assert_false(list_key_groups(round % 2 == 0));
+        assert_false(list_key_groups(round % 2 == 1));
+        close_store();
+    }
+    scratch_remove(&folder);
 }
 
 /* No ordinary read needs such a block, but it would stop every compaction, and so all writes. */

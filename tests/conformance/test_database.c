@@ -6,7 +6,9 @@
 #include <glob.h>
 #include <sys/syscall.h>
 
+#include "storage-node/engine/range.h"
 #include "storage-node/engine/rocksdb/preload_rocksdb.h"
+#include "storage-node/engine/rocksdb/scan_rocksdb.h"
 #include "storage-node/engine/rocksdb/state_rocksdb.h"
 
 TEST(rocksdb_is_held_to_the_memory_files_and_threads_that_were_set)
@@ -81,5 +83,37 @@ TEST(a_table_that_a_start_leaves_closed_is_preloaded_unless_the_store_is_closing
     store.stopping = false;
     quo_preload_tables(&store);
     assert_in_range(rocksdb_cache_get_usage(database.cache) - before, 10000, 100000);
+    database_teardown();
+}
+
+static _Thread_local uint32_t files_deleted;
+
+int unlink(const char *path)
+{
+    files_deleted++;
+    return unlinkat(AT_FDCWD, path, 0);
+}
+
+TEST(a_scan_on_the_loop_leaves_the_tables_that_it_outlived_to_another_thread)
+{
+    database_setup();
+    for (int is_in_memory = 0; is_in_memory <= 1; is_in_memory++) {
+        struct quo_short_scans scans = {.is_in_memory = is_in_memory};
+        struct quo_range range = {.lo = quo_slice("", 0), .hi = quo_slice_of("z"), .count_max = 1};
+
+        write_table(QUO_FAMILY_DATA, 0, 3);
+        write_table(QUO_FAMILY_DATA, 0, 3);
+        /* A scan from memory closes itself unless its blocks are there. */
+        struct quo_short_scans warming = {.is_in_memory = false};
+        quo_range_begin(&range);
+        assert_true(quo_short_scans_read(&warming, &database, &range));
+        quo_short_scans_close(&warming);
+        assert_true(quo_short_scans_read(&scans, &database, &range));
+        quo_range_free(&range);
+        rocksdb_compact_range_cf(database.db, database.families[QUO_FAMILY_DATA], NULL, 0, NULL, 0);
+        files_deleted = 0;
+        quo_short_scans_close(&scans);
+        assert_int_equal(files_deleted == 0, is_in_memory);
+    }
     database_teardown();
 }

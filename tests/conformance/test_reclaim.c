@@ -5,6 +5,7 @@
 #include <sys/eventfd.h>
 
 #include "quorate/limits.h"
+#include "storage-node/engine/rocksdb/erase_rocksdb.h"
 #include "storage-node/engine/rocksdb/reclaim_rocksdb.h"
 #include "storage-node/engine/rocksdb/trim_rocksdb.h"
 
@@ -93,6 +94,90 @@ TEST(a_span_is_compacted_at_a_sixteenth_and_the_rest_once_deleting_has_ended)
     EXPECT_STEPS(COMPACTS);
     expect_uncompacted(QUO_FAMILY_DATA, "1");
     assert_int_equal(reclaim.total, 0);
+}
+
+#define DAY_MS UINT64_C(86400000)
+#define TODAY_MS (20000 * DAY_MS)
+
+/* Returns whether a pass was made. */
+static bool erase_if_due(struct quo_erase *erase, uint64_t now_ms)
+{
+    const uint64_t newest = quo_reclaim_find_newest_table(&database);
+
+    quo_erase_step(erase, &reclaim, &database, now_ms);
+    for (int steps = 0; erase->begun_ms != 0; steps++) {
+        assert_true(steps < 100);
+        quo_reclaim_compact_if_due(&reclaim, &database);
+        quo_erase_step(erase, &reclaim, &database, now_ms);
+    }
+    return quo_reclaim_find_newest_table(&database) > newest;
+}
+
+TEST(tables_are_rewritten_at_an_interval_that_restarts_and_wrong_clocks_do_not_stretch)
+{
+    const struct quo_erase started = {.every_ms = 7 * DAY_MS};
+    struct quo_erase erase = started;
+
+    write_table(QUO_FAMILY_DATA, 0, 4);
+    assert_false(erase_if_due(&erase, TODAY_MS));
+    erase = started;
+    assert_false(erase_if_due(&erase, TODAY_MS + 7 * DAY_MS - 1));
+    disk_free = 0;
+    assert_false(erase_if_due(&erase, TODAY_MS + 7 * DAY_MS));
+    disk_free = disk_size;
+    assert_true(erase_if_due(&erase, TODAY_MS + 7 * DAY_MS));
+    erase = started;
+    assert_false(erase_if_due(&erase, TODAY_MS + 8 * DAY_MS));
+    assert_true(erase_if_due(&erase, TODAY_MS + 1000 * DAY_MS));
+    assert_true(erase_if_due(&erase, TODAY_MS + 9 * DAY_MS));
+}
+
+static void add_change(uint64_t number, uint64_t ms)
+{
+    rocksdb_writeoptions_t *writing = rocksdb_writeoptions_create();
+    uint8_t key[8], value[QUO_CHANGES_SECONDS_AT + 4] = {0};
+    char *message = NULL;
+
+    quo_put_u64(key, number);
+    quo_put_u32(value + QUO_CHANGES_SECONDS_AT, (uint32_t)(ms / 1000));
+    rocksdb_put_cf(database.db, writing, database.families[QUO_FAMILY_CHANGES], (const char *)key,
+                   sizeof key, (const char *)value, sizeof value, &message);
+    rocksdb_writeoptions_destroy(writing);
+    assert_null(message);
+}
+
+static uint64_t first_change_after_step(struct quo_erase *erase, uint64_t now_ms)
+{
+    rocksdb_readoptions_t *reading = rocksdb_readoptions_create();
+    size_t len;
+
+    (void)erase_if_due(erase, now_ms);
+    rocksdb_iterator_t *at =
+        rocksdb_create_iterator_cf(database.db, reading, database.families[QUO_FAMILY_CHANGES]);
+    rocksdb_iter_seek_to_first(at);
+    assert_true(rocksdb_iter_valid(at));
+    const uint64_t first = quo_get_u64((const uint8_t *)rocksdb_iter_key(at, &len));
+    rocksdb_iter_destroy(at);
+    rocksdb_readoptions_destroy(reading);
+    return first;
+}
+
+TEST(a_clock_that_was_far_ahead_neither_empties_the_list_of_changes_nor_keeps_it_for_good)
+{
+    struct quo_erase erase = {.every_ms = 7 * DAY_MS};
+
+    add_change(1, TODAY_MS);
+    add_change(2, TODAY_MS);
+    assert_int_equal(first_change_after_step(&erase, TODAY_MS), 1);
+    assert_int_equal(first_change_after_step(&erase, TODAY_MS + 1000 * DAY_MS), 1);
+    add_change(3, TODAY_MS + 1000 * DAY_MS);
+    add_change(4, TODAY_MS + 8 * DAY_MS);
+    add_change(5, TODAY_MS + 8 * DAY_MS);
+    add_change(6, TODAY_MS + 20 * DAY_MS);
+    for (uint64_t day = 1; day < 29; day += 7)
+        assert_int_equal(first_change_after_step(&erase, TODAY_MS + day * DAY_MS), 1);
+    assert_int_equal(first_change_after_step(&erase, TODAY_MS + 36 * DAY_MS), 2);
+    assert_int_equal(first_change_after_step(&erase, TODAY_MS + 43 * DAY_MS), 5);
 }
 
 TEST(the_bell_rings_once_when_enough_is_deleted_and_the_counts_outlive_a_restart)

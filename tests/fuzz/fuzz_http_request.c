@@ -114,14 +114,18 @@ static void parse_request(struct quo_slice bytes)
 
 static void parse_cursor(struct quo_slice bytes)
 {
-    const struct quo_list_scope scope = {the_map(), 1, quo_slice_of("a/b"), false};
+    struct quo_list_scope scope = {the_map(), 1, quo_slice_of("a/b"), false};
     static struct quo_list_place place;
     char text[QUO_LIST_CURSOR_MAX];
 
     if (!quo_list_cursor_parse(&scope, bytes, &place))
         return;
-    size_t len = quo_list_cursor_format(&scope, place.partition,
-                                        quo_slice(place.after, place.after_len), text);
+    const struct quo_slice after = quo_slice(place.after, place.after_len);
+    const struct quo_slice until = quo_slice(place.until, place.until_len);
+    scope.is_descending = place.is_descending;
+    const size_t len = place.is_sorted
+                           ? quo_list_cursor_format_sorted(&scope, after, until, text)
+                           : quo_list_cursor_format(&scope, place.partition, after, text);
     QUO_INVARIANT(quo_slice_equal(bytes, quo_slice(text, len)));
 }
 

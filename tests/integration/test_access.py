@@ -25,7 +25,8 @@ MIB = 1024 * 1024
 # What a path is filled in with; data is under shop/.
 NAMESPACES = {"kv": "default", "counters": "default", "timelines": "social", "sets": "social",
               "changes": "default"}
-PARAMETERS = {"key": "shop%2Fx", "element": "e", "slug": "forbidden", "relation": "operation",
+PARAMETERS = {"closing": 16 * "a",
+              "key": "shop%2Fx", "element": "e", "slug": "forbidden", "relation": "operation",
               "sha256": 64 * "0", "node": "node-1"}
 
 
@@ -131,6 +132,23 @@ class Rights(AccessTest):
                            for ns in ("social", "nowhere")))
         self.assertEqual(merge("gone", [f"shop/{number}" for number in range(300)]).status, 200)
         self.assertEqual(merge("gone", ["shop/a"]).status, 429)
+
+    def test_each_name_and_byte_of_a_copy_is_checked_and_counted(self):
+        def copy(who, names):
+            return self.client.request("POST", f"{post}:copy", json.dumps({"names": names}),
+                                       headers=bearer(TOKENS[who]))
+        post = self.client.request("POST", "/v1/timelines/social/shop%2Fa?level=all", bytes(1000),
+                                   headers=bearer(TOKENS["writer"])).headers["Location"]
+        self.assertIn('writer may not write "social" at "secret"',
+                      copy("writer", ["shop/b", "secret"]).problem["detail"])
+        self.assertIn('prefix may not read "social" at "shop/a"',
+                      copy("prefix", ["other/b"]).problem["detail"])
+        for limit in "rate = 3;", "rate_bytes = 3000;":
+            self.guard(*IDENTITIES)
+            self.guard(*IDENTITIES,
+                       identity("gone", f'read = "social/shop/"; write = "social/home/"; {limit}'))
+            names = [f"home/{number}" for number in range(300)]
+            self.assertEqual([copy("gone", some).status for some in (names, names[:1])], [200, 429])
 
     def test_each_name_of_a_read_of_many_is_checked(self):
         for kind in ("kv", "counters"):

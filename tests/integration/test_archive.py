@@ -26,7 +26,7 @@ done
 npm install --offline --no-audit "./$(npm pack --silent ./api/clients/javascript)"
 node --input-type=module -e "import { Quorate } from 'quorate';
     const q = new Quorate('$QUORATE_URL');
-    console.log('from JavaScript:', await q.counter('bank', 'account/ada'));"
+    console.log('from JavaScript:', await q.counter('bank', 'ledger/ada'));"
 node api/examples/feed/feed.mjs
 """
 
@@ -70,6 +70,8 @@ class Archive(unittest.TestCase):
             for target in re.findall(r"\]\(([^):#\s]+)(?:#[^)]*)?\)", text):
                 self.assertTrue((page.parent / target).exists(), f"{page.name}: {target}")
                 count += 1
+            if page.is_relative_to(pages / "api/examples"):
+                source = re.sub("deploy/(quickstart|quorate try)", "quorate try", source)
             # Nothing else is changed.
             self.assertEqual(re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", text),
                              re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", source))
@@ -110,7 +112,9 @@ class Archive(unittest.TestCase):
                          r"(?s)The LevelDB Authors.*Neither the name of Google Inc")
 
     def test_a_cluster_starts_and_keeps_its_data_in_the_home_of_its_user(self):
-        before = sorted(self.top.rglob("*"))
+        def list_files():
+            return sorted(one for one in self.top.rglob("*") if "__pycache__" not in one.parts)
+        before = list_files()
         status, said = self.quorate("try")
         self.assertEqual(status, 0, said)
         self.assertIn(f"Logs and data: {self.home}/.local/state/quorate/try\n", said)
@@ -119,12 +123,14 @@ class Archive(unittest.TestCase):
         self.addCleanup(client.close)
         self.assertEqual(client.put("key", b"value", "level=all").status, 204)
         self.assertEqual(self.quorate("try", "stop"), (0, "stopped\n"))
-        self.assertEqual(sorted(self.top.rglob("*")), before)
+        self.assertEqual(list_files(), before)
 
     def test_both_libraries_install_from_it_and_the_example_bank_runs(self):
         self.assertEqual(self.quorate("try", QUORATE_NODES="1", QUORATE_PROXIES="1")[0], 0)
         # pip builds in the folder that it installs from, and other cases expect no change there.
         pages = shutil.copytree(self.top / "share/doc/quorate", self.home / "pages")
+        for page in pages.glob("api/examples/*/README.md"):
+            self.assertNotRegex(page.read_text(encoding="utf-8"), "(?m)(^|`)deploy/", page)
         said = call("env", "-C", pages, "bash", "-ec", WITH_LIBRARIES, HOME=str(self.home),
                     QUORATE_URL=self.quorate("try", "url")[1].strip())
         self.assertRegex(said, r"(?s)100 balance\nthe books are right.*from JavaScript: 100\n")

@@ -42,6 +42,16 @@ class Batch(BatchTest):
         ids = [one["document"]["id"] for one in answers]
         self.assertEqual(ids, sorted(ids))
 
+    def test_members_that_a_generated_client_has_not_set_are_left_out(self):
+        unset = {**dict.fromkeys(("key-base64", "id", "value", "base64", "by", "min", "max",
+                                  "content-type", "if-match", "if-none-match", "session-token",
+                                  "idempotency-key", "prefer")), "elements": []}
+        answers, summary = self.lines(*({**unset, **line} for line in (
+            self.line("put", value="1"), self.line("add", by=2), self.line("get"),
+            self.line("add-elements", ns="social", elements=["a"]), self.line("delete"))))
+        self.assertEqual(summary["failed"], 0, answers)
+        self.assertEqual(answers[2]["value"], "3")
+
     def test_a_line_is_answered_as_the_request_it_stands_for(self):
         put = self.one("put", value="hello", content_type="text/plain", level="strong")
         self.assertEqual((put["status"], put["outcome"]), (204, "applied"), put)
@@ -214,7 +224,7 @@ class Collections(BatchTest):
         answers, _ = self.lines(
             self.line("add-elements", elements=elements, level="quorum"),
             self.line("add-elements", elements="ada"), self.line("add-elements", elements=[]),
-            self.line("get", elements=[]), self.line("get", level=["all"]))
+            self.line("get", elements=["ada"]), self.line("get", level=["all"]))
         self.assertEqual([answer["status"] for answer in answers], [200] + [400] * 4, answers)
         self.assertEqual(answers[0]["document"], {"added": 3})
         self.assertEqual(self.one("remove-elements", elements=["ada"])["status"], 200)

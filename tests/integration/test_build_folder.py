@@ -12,6 +12,7 @@ import tempfile
 import unittest
 
 from client import ROOT
+from cluster import BIN
 
 PRESETS = {"version": 6, "configurePresets": [{
     "name": "release", "generator": "Ninja", "binaryDir": "${sourceDir}/build/${presetName}"}]}
@@ -74,12 +75,56 @@ class WithoutApt(unittest.TestCase):
         self.assertRegex(said, "(?s)no apt.*needs micromamba.*https://")
         self.assertCountEqual(os.listdir(self.folder), tools)
 
+    def add_program(self, name, script):
+        (self.folder / name).write_text(f"#!/bin/sh\n{script}\n")
+        (self.folder / name).chmod(0o755)
+        return self.folder / name
+
+    def test_what_cannot_work_is_refused_before_anything_is_fetched(self):
+        self.add_program("micromamba", "echo fetching; exit 1")
+        path = f"{self.folder}:/usr/bin"
+        self.assertIn("because of the space",
+                      self.fails("deploy/fetch-tools", PATH=path, HOME=self.folder / "Ada Byron"))
+        for release, words in ("2.17", "need 2.28 or later"), ("2.28", "fetching"):
+            self.assertCountEqual(set(os.listdir(self.folder)) - {"getconf"}, ["micromamba"])
+            self.add_program("getconf", f"echo glibc {release}")
+            self.assertIn(words, self.fails("deploy/fetch-tools", PATH=path))
+
+    def test_the_micromamba_of_the_shell_is_used_without_the_pins_of_the_user(self):
+        (self.folder / "bin").mkdir()
+        for tool in "bash awk cat cut dirname env flock getconf mkdir readlink rm sed sha256sum " \
+                "tail uname".split():
+            (self.folder / "bin" / tool).symlink_to(shutil.which(tool))
+        program = self.add_program("mamba", 'echo "$@"; exit 1')
+        for command in ["deploy/fetch-tools"], ["deploy/fetch-rocksdb", self.folder]:
+            self.assertRegex(self.fails(*command, PATH=self.folder / "bin", MAMBA_EXE=program),
+                             "create .* --no-pin .* --override-channels")
+
+    def test_fetched_tools_get_no_other_compiler_or_libraries(self):
+        said = self.fails(
+            "bash", "-c", "source deploy/conda-forge.bash; use_fetched_tools /tools; "
+            'echo "$PATH$CC$PKG_CONFIG_PATH" >&2; exit 1', CC="clang", PKG_CONFIG_PATH="/other")
+        self.assertRegex(said, r"without your CC PKG_CONFIG_PATH\n/tools:/usr/bin\n\Z")
+
+    def test_the_programs_call_no_function_that_glibc_2_28_lacks(self):
+        def output(*command):
+            return subprocess.run(command, capture_output=True, text=True, check=True).stdout
+        libc = re.search(r"libc\.so\.6 => (\S+)", output("ldd", BIN / "quorate-node"))[1]
+        versioned = r"(?m)GLIBC_2\.(\d+)\S* +(?:__isoc23_)?(\w+)$"
+        old = {name for minor, name in re.findall(versioned, output("objdump", "-T", libc))
+               if int(minor) <= 28}
+        called = re.findall(versioned, output("objdump", "-T", BIN / "quorate-node",
+                                              BIN / "quorate-proxy", BIN / "test-clock.so"))
+        self.assertGreater(len(called), 100)
+        # Older releases have stat and its kin under other names, which their headers know.
+        self.assertEqual({name for minor, name in called if int(minor) > 28 and name not in old
+                          and not re.fullmatch("[fl]?stat(at)?(64)?", name)}, set())
+
     def test_releases_that_are_too_old_lead_to_conda_forge(self):
         (self.folder / "micromamba").symlink_to("/bin/false")
         for program, says, words in (("pkg-config", "6.11.4", "RocksDB 6.11.4"),
                                      ("cmake", "cmake version 3.22.1", "CMake 3.22.1")):
-            (self.folder / program).write_text(f"#!/bin/sh\necho {says}\n")
-            (self.folder / program).chmod(0o755)
+            self.add_program(program, f"echo {says}")
             self.assertRegex(self.fails("deploy/install-packages", "--or-fetch", "build",
                                         PATH=f"{self.folder}:/usr/bin"),
                              f"(?s){words}.*micromamba could not install")

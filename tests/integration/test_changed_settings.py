@@ -30,9 +30,10 @@ OF_NODES = {
     "changes_bytes": (0, 1 << 40), "delete_grace_ms": (1000, 86400000 * 365),
     "allow_short_delete_grace": ("true", "false"), "collect_every_ms": (300, 86400000),
     "repair_bytes_per_second": (1 << 20, 1 << 34), "vote_wait_ms": (1000, 86400000),
-    "reader_threads": (1, 8), "compaction_threads": (1, 8)}
+    "erase_every_ms": (5000, 86400000 * 365), "reader_threads": (1, 8),
+    "compaction_threads": (1, 8)}
 # The first cannot change, or only by a plan. The others say where things are, or what is logged.
-FIXED = {"id", "kind", "n", "rs", "ws", "engine"}
+FIXED = {"id", "kind", "n", "rs", "ws", "group_depth", "engine"}
 UNRELATED = re.compile(r"name|data|map|log_level|(listen|admin|cluster)_.*")
 
 

@@ -64,7 +64,7 @@ class Described(ClusterTest):
         """The path of a template."""
         values = {"ns": namespace, "key": urllib.parse.quote(key, safe=""), "id": "0" * 48,
                   "element": "a", "slug": "timeout", "relation": "operation", "sha256": "0" * 64,
-                  "node": "node-1"}
+                  "node": "node-1", "closing": "0" * 15 + "1"}
         return template.format(**values)
 
     def paths(self, word, key):

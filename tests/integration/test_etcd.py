@@ -31,6 +31,15 @@ class StateInEtcd(unittest.TestCase):
     def overview(self):
         return json.loads(self.proxy.get("/v1/cluster")[2])
 
+    def test_a_restore_closes_and_opens(self):
+        saved, client = self.cluster.folder / "saved", self.cluster.client()
+        client.put("k", b"old")
+        self.cluster.quorate("backup", saved, "--namespace=default")
+        client.put("k", b"new")
+        self.cluster.quorate("restore", saved, "--merge")
+        self.assertEqual(self.cluster.client(1).get("k").body, b"old")
+        self.assertEqual(len(client.request("GET", "/v1/namespaces").json["closings"]), 1)
+
     def add(self, node):
         """Begins to add it; returns the status and what the command said."""
         return change(self.proxy, "add", f"{node.name}=127.0.0.1:{node.port}", "--no-wait")

@@ -79,7 +79,7 @@ class Feed(ClusterTest):
             url = f"http://127.0.0.1:{other.proxies[0].http_port}"
             site = self.serve(url)
             restore = [command, "--url", url, "restore", folder]
-            for options in [], ["--only-missing"], []:  # into a new cluster, and over deletes
+            for options in [], ["--only-missing"], ["--merge"]:  # The last two undo deletes.
                 subprocess.check_output(restore + options)
                 self.assertEqual(self.call(site, "GET", "/home?user=reader"), home)
                 self.call(site, "DELETE", "/user?user=author110")

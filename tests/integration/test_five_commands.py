@@ -37,11 +37,13 @@ class Page(WithSsh):
             self.assertEqual(len(re.findall(r"[\n;|&]", under(heading))), count)
         said = self.type(COMPUTER, under("The five commands"))
         self.assertRegex(said, "node-1: waiting for 10.0.0.2 and 10.0.0.3(?s:.*)node-3: joined")
+        self.assertNotIn("there is no namespace", said)
         self.assertEqual(self.type(COMPUTER, under("The first write")), "blue")
         self.assertEqual(self.status_with("-H 'Authorization:'"), "401")
         self.await_well(1)
         self.type(COMPUTER, block("install", "namespace add"))
-        self.type(COMPUTER, "curl -f --cacert cluster-authority.pem -H @shop.header -d hello "
+        self.type(COMPUTER, "sed 's/^/Authorization: Bearer /' tutorial.token | "
+                            "curl -f --cacert cluster-authority.pem -H @- -d hello "
                             "https://10.0.0.1:7443/v1/timelines/social/news")
         self.assertEqual(self.join(2), "node-3: unchanged\n")
         self.type(COMPUTER, "quorate new other.secret 10.0.0.1 10.0.0.2 10.0.0.4")

@@ -180,8 +180,9 @@ class Beside(ClusterTest):
     def test_metrics_count_operations(self):
         def total():
             samples = parse_metrics(self.cluster.proxies[0].get("/metrics")[2].decode())
-            return sum(value for name, group in samples.items() if name.endswith("_count")
-                       for labels, value in group.items() if 'level="strong"' in labels)
+            return sum(value for labels, value in
+                       samples.get("quo_request_duration_seconds_count", {}).items()
+                       if 'level="strong"' in labels)
         before = total()
         for _ in range(10):
             self.client.get(self.prefix, "level=strong")

@@ -391,6 +391,8 @@ class Import(unittest.TestCase):
             problem = json.loads(answer).get("problem", {})
             is_valid = not re.search("/(bad-|kind-|key-too|patch-type|not-found)",
                                      problem.get("type", ""))
+            # The cluster ignores the unset members of generated clients, but a file may have none.
+            is_valid &= one.get("by", 0) is not None and one.get("elements") != []
             if is_valid != (said == "valid"):
                 differing.append((str(one)[:150], problem.get("detail"), said))
         self.assertFalse(differing, "\n".join(map(str, differing)))

@@ -3,7 +3,6 @@
 """Backups, uploads and restores are interrupted at random moments, beside a destination that cuts,
 stalls and refuses. No good backup is lost, and no write of a client is undone."""
 import contextlib
-import gzip
 import json
 import os
 import pathlib
@@ -177,15 +176,14 @@ class TwoRestores(ClusterTest):
         run_command(self.proxy, "backup", saved, f"--namespace={name}", status=0)
         self.words = ["restore", saved, f"--prefix={self.prefix}"]
 
-    def begin_held_up(self, *options: str, at: bytes = b"GET /livez",
-                      machine: str = "") -> "subprocess.Popen[str]":
+    def begin_held_up(self, *options: str, at: bytes = b"GET /livez") -> "subprocess.Popen[str]":
         """Returns a restore that has compared, and whose first such request since is held up."""
         def hold(request: bytes) -> None:
             if request.startswith(at) and any(home.glob("quorate/fences/*")):
                 is_held.set()
                 self.may_go_on.wait()
 
-        home = self.folder / (machine or tempfile.mkdtemp(dir=self.folder))
+        home = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
         self.relay: Any = StepRelay(self, self.proxy.http_port)
         is_held, self.relay.before = threading.Event(), hold
         self.may_go_on.clear()
@@ -205,7 +203,6 @@ class TwoRestores(ClusterTest):
 
     def freeze(self, *options: str, **place: Any) -> "subprocess.Popen[str]":
         (first := self.begin_held_up(*options, **place)).send_signal(signal.SIGSTOP)
-        time.sleep(1)
         return first
 
     def test_a_frozen_one_undoes_no_write_or_delete(self) -> None:
@@ -218,13 +215,6 @@ class TwoRestores(ClusterTest):
             self.q.delete(name, f"{self.prefix}1")
             self.assert_gives_way(first, name)
 
-    def test_a_merge_that_was_frozen_for_long_gives_way_to_a_single_write(self) -> None:
-        self.lose_keys("cache", 20)
-        first = self.freeze("--merge")
-        self.q.put("cache", f"{self.prefix}0", "new")
-        time.sleep(4.5)
-        self.assert_gives_way(first, "cache")
-
     def test_a_frozen_one_resets_no_counter(self) -> None:
         self.q.add("social", self.prefix, 5)
         self.back_up("social")
@@ -234,32 +224,13 @@ class TwoRestores(ClusterTest):
         self.q.add("social", self.prefix, 1)
         self.assert_gives_way(first, "social")
 
-    def test_a_frozen_one_goes_on_if_nobody_has_touched_its_keys(self) -> None:
-        self.lose_keys("cache")
-        first = self.freeze()
-        self.q.put("cache", f"{self.prefix}other", "new")
-        first.send_signal(signal.SIGCONT)
-        self.may_go_on.set()
-        self.assertEqual((first.wait(), self.q.get("cache", f"{self.prefix}0").text), (0, "old"))
-
     def test_a_request_that_is_on_its_way_overwrites_nothing(self) -> None:
-        """Where there are no conditions, only a repetition on the same machine can wait for it."""
-        for name, machine in ("bank", ""), ("cache", "second"):
+        for name in "bank", "cache":
             self.lose_keys(name)
-            first = self.freeze(*["--timeout=6"] * bool(machine), at=b"POST /v1/batch",
-                                machine=machine)
+            first = self.freeze(at=b"POST /v1/batch")
             run_command(self.proxy, *self.words, status=0)
             self.q.put(name, f"{self.prefix}0", "new")
             self.assert_gives_way(first, name)
-
-    def test_a_slow_one_ends_once_another_is_ahead(self) -> None:
-        self.lose_keys("cache", 10_000)
-        first = self.begin_held_up(at=b"POST /v1/batch")
-        time.sleep(1.5)
-        run_command(self.proxy, *self.words, status=0)
-        self.may_go_on.set()
-        self.assertIn("writes nothing more", first.communicate()[0])
-        run_command(self.proxy, "del", "--prefix", f"cache/{self.prefix}", status=0)
 
     def test_a_slow_one_resets_no_counter(self) -> None:
         self.q.add("social", self.prefix, 5)
@@ -270,33 +241,15 @@ class TwoRestores(ClusterTest):
         self.q.add("social", self.prefix, 1)
         self.assert_gives_way(first, "social")
 
-    def test_clients_of_a_slow_cluster_are_not_taken_for_another_restore(self) -> None:
-        for name, option, value in ("bank", "--only-missing", "new"), ("cache", "--merge", "old"):
-            with self.subTest(option):
-                self.lose_keys(name, 20)
-                with gzip.open(f"{self.words[1]}/{name}.ndjson.gz") as lines:
-                    *_, changed, sampled = (json.loads(line)["key"] for line in lines
-                                            if self.prefix.encode() in line)
-                run = self.begin_held_up(option, at=b"GET /v1/changes")
-                time.sleep(5.5)
-                self.q.put(name, changed, "new")
-                self.q.put(name, sampled, "old")
-                self.may_go_on.set()
-                self.assertRegex(run.communicate()[0], "(?m)^restored")
-                self.assertEqual((run.returncode, self.q.get(name, changed).text), (0, value))
-
-    def test_each_end_has_its_status_and_a_repetition_brings_back_what_is_missing(self) -> None:
+    def test_each_end_has_its_status_and_a_finished_one_brings_nothing_back(self) -> None:
         self.lose_keys("cache")
         for how, status in (signal.SIGHUP, 1), (signal.SIGTERM, -signal.SIGTERM):
             interrupt(first := self.begin_held_up(), how)
             self.assertEqual(first.wait(), status)
-        position = self.client.request("GET", "/v1/changes/default?since=now").json["position"]
-        for _ in range(2):
-            run_command(self.proxy, *self.words, status=0)
-            self.assertEqual(self.q.get("cache", f"{self.prefix}0").text, "old")
-            self.q.delete("cache", f"{self.prefix}0")
-        self.assertEqual(
-            self.client.request("GET", f"/v1/changes/default?since={position}").json["changes"], [])
+        run_command(self.proxy, *self.words, status=0)
+        self.q.delete("cache", f"{self.prefix}0")
+        self.assertIn("--only-missing", run_command(self.proxy, *self.words, status=1).stderr)
+        self.assertRaises(quorate.NotFound, self.q.get, "cache", f"{self.prefix}0")
 
 
 if __name__ == "__main__":

@@ -18,6 +18,16 @@ class KeyReplicas(ClusterTest):
     def states(self, key):
         return {one["node"]: one["state"] for one in self.look(key)["replicas"]}
 
+    def test_no_copy_is_called_the_newest_while_most_are_silent(self):
+        self.client.put(self.prefix, b"old", "level=all")
+        with self.cluster.paused(self.cluster.nodes[1:]):
+            found = self.look(self.prefix, "?timeout=300")
+        self.assertEqual(sorted(one["state"] for one in found["replicas"]),
+                         ["silent", "silent", "uncertain"])
+        self.assertNotIn("newest", found["summary"])
+        self.assertIn("may have something newer", found["summary"])
+        wait_until(lambda: self.look(self.prefix)["agree"] == 3, 60, "all answer again")
+
     def test_one_that_was_away_has_the_old_value(self):
         away = self.cluster.nodes[2]
         key = f"{self.prefix}/ä b/replicas"  # such a key is none of these paths

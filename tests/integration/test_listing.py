@@ -227,9 +227,9 @@ class Listing(ClusterTest):
             self.put(f"{self.prefix}{i}")
         cursor = self.page(self.prefixed("&limit=1")).json["cursor"]
         for query, slug in (("limit=0", "bad-query"), ("limit=1001", "bad-query"),
-                            ("limit=x", "bad-query"), ("before=x", "bad-query"),
+                            ("limit=x", "bad-query"), ("before=%", "bad-query"),
                             ("order=size", "bad-query"), ("values=yes", "bad-query"),
-                            ("prefix=b&after=c", "bad-query"), ("after=%2", "bad-query"),
+                            ("prefix=b/&after=b%252Fc", "bad-query"), ("after=%2", "bad-query"),
                             ("prefix=%2", "bad-key"), ("ttl=5s", "bad-query"),
                             (f"cursor={cursor}", "bad-cursor"),
                             (self.prefixed(f"&cursor={cursor[:-1]}"), "bad-cursor"),

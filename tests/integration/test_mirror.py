@@ -11,7 +11,7 @@ from typing import Any
 from clients.javascript import quorate
 from cluster import ROOT, Threads, wait_until
 from operations.backups import NAMESPACES, deliver, url_of
-from operations.copies import read_backup
+from operations.copies import connect_client, read_backup
 from operations.mirrors import MirrorTest
 from preloaded import COMMAND
 
@@ -31,7 +31,7 @@ class Mirror(MirrorTest):
             self.mirror("--once")
             self.assert_equal()
         self.assertEqual({name[:3] for name in os.listdir(self.folder / "state")},
-                         {"app", "led", "loc", "to-"})
+                         {"app", "clo", "led", "loc", "to-"})
         self.assertTrue((self.folder / "state/applied/manifest.json").stat().st_mode & 0o004)
 
         with self.subTest("a value that expires on its way replaces the old one"):
@@ -146,10 +146,11 @@ class Guards(MirrorTest):
         self.fill()
         self.mirror("--once")
         for what, meddle in (
-                ("the key 'changed'", lambda: self.copy.put("bank", "changed", "theirs")),
-                ("the key 'back'", lambda: self.copy.delete("cache", "back")),
+                ("the key 'changed'",
+                 lambda: self.meddler("bank").put("bank", "changed", "theirs")),
+                ("the key 'back'", lambda: self.meddler("cache").delete("cache", "back")),
                 ("the element 'x' of the set 'new'",
-                 lambda: self.copy.add_elements("social", "new", ["x"]))):
+                 lambda: self.meddler("social").add_elements("social", "new", ["x"]))):
             with self.subTest(what):
                 meddle()
                 before = self.contents(self.target)
@@ -171,7 +172,7 @@ class Guards(MirrorTest):
             self.assert_equal()
 
         with self.subTest("--finish does not call it a point-in-time copy"):
-            self.copy.put("bank", "theirs", "1")
+            self.meddler("bank").put("bank", "theirs", "1")
             run = self.begin(self.source, COMMAND, "mirror", "state", "--finish", "--force",
                              "--to", url_of(self.target))
             self.assertRegex(run.communicate()[0], "no whole copy of bank; .* It is not a point")
@@ -237,8 +238,8 @@ class Guards(MirrorTest):
         fill("old", 30)
         self.mirror("--once")
         self.run_it(self.target, "namespace", "set", "cache", "--bytes-max=250kB")
-        self.assertEqual(self.copy.batch([{"op": "put", "ns": "cache", "key": "a"}])[0]["status"],
-                         507)
+        self.assertEqual(self.meddler("cache").batch([
+            {"op": "put", "ns": "cache", "key": "a"}])[0]["status"], 507)
         self.q.delete_prefix("cache", "old/")
         fill("new", 20)
         self.mirror("--once", "--metrics=mirror.prom")
@@ -272,7 +273,7 @@ class Guards(MirrorTest):
             self.q.batch({"op": "add", "ns": "social", "key": key, "by": 1} for key in keys)
         keys = list(map(str, range(30)))
         self.target = self.cluster(namespaces=[NAMESPACES[2]])
-        self.copy = self.enterContext(quorate.Quorate(url_of(self.target), timeout=60))
+        self.copy = self.enterContext(connect_client(self.target))
         add_to_all()
         self.run_it(self.source, "backup", "monday", "--namespace=social")
         self.target.nodes[2].kill()
@@ -319,7 +320,7 @@ class Guards(MirrorTest):
         self.target.nodes[2].start()
         self.target.wait_for_links()
         self.mirror("--finish")
-        with quorate.Quorate(url_of(self.target), timeout=60) as copy:
+        with connect_client(self.target) as copy:
             self.assertEqual(copy.counter("social", "likes", level="all"), 5)
 
     def test_advice_is_about_the_second_cluster(self) -> None:
@@ -363,8 +364,8 @@ class Guards(MirrorTest):
         self.assertEqual(read_backup(self.folder / "1"), {
             name: {("key", key, ""): value} for name, key, value in
             (("bank", "ada", "-5"), ("shops", "ada", "5"), ("prices", "tea", "3"))})
-        wait_until(lambda: self.target.client().get("ada", namespace="shops").body == b"5", 30,
-                   "the transfer is copied")
+        wait_until(lambda: self.target.client().get("ada", "level=eventual", "shops").body == b"5",
+                   30, "the transfer is copied")
         mirror.kill()
         self.source.nodes[2].start()
         self.source.wait_for_links()

@@ -120,7 +120,8 @@ class Overload(unittest.TestCase):
             self.answer(link)
         self.cluster.wait_for_links()
         self.assertEqual(self.client.get("late", "level=all").status, 404)
-        self.assertRegex(self.cluster.proxies[0].log(), r"http.slow.*late.* queued_us=[2-9]\d{5} ")
+        self.assertRegex(self.cluster.proxies[0].log(),
+                         r"http.slow.* status=503 .* namespace=feed queued_us=[2-9]\d{5} ")
 
     def overfill_queue(self):
         """The queue takes half of bodies_max, and all these bodies together take more than all.

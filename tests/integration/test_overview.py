@@ -15,7 +15,7 @@ from cluster import ClusterTest, Threads, wait_until
 
 
 class Overview(ClusterTest):
-    options = {"proxy_settings": "loops = 1; slow_request = 200;"}
+    options = {"proxy_settings": "loops = 1; slow_request = 200; access_log = true;"}
 
     def look(self):
         answer = self.client.request("GET", "/v1/cluster?timeout=2s")
@@ -80,7 +80,8 @@ class Overview(ClusterTest):
                     stack.enter_context(self.cluster.paused([proxy]))
                 until = time.monotonic() + 0.3
                 wait_until(lambda: time.monotonic() > until, 5, "it has become slow")
-            return [line for line in proxy.log().split("\n") if self.prefix in line]
+            return [line for line in proxy.log().split("\n")
+                    if "event=http.slow" in line and self.prefix in line]
         self.assertIn('waited_for=""', wait_until(find_line, 20, "it is logged")[0])
 
     def test_a_slow_request_names_who_was_waited_for(self):
@@ -103,7 +104,7 @@ class Overview(ClusterTest):
                         if "event=http.slow" in line and path in line and
                         f'waited_for="{node.name}"' in line]
             wait_until(is_logged, 20, f"{path} is logged")
-        self.assertNotIn("wait=300ms", proxy.log())
+        self.assertNotRegex(proxy.log(), "http.slow.*wait=300ms")
 
     def test_nonsense_is_refused(self):
         for query in ("level=strong", "partition=1", "x=1"):

@@ -299,7 +299,7 @@ class Form(ClusterTest):
             self.addCleanup(node.start)
         said = self.press("ask-replicas", "replicas", "A newer value may be on one that did not.")
         self.assertNotIn("the newest", said)
-        self.assertIn("node-1newest of those seen", said)
+        self.assertIn("node-1uncertain", said)
 
     def test_a_hidden_tab_has_no_verdict(self):
         wait_until(lambda: self.tab.run("document.title") != "Quorate", 60, "it has a verdict")
@@ -315,7 +315,7 @@ class Form(ClusterTest):
         def sign_in_and_read():
             self.see("summary", "This page needs a token.")
             self.tab.enter("token", f"Authorization: Bearer {TOKENS['writer']}")
-            self.see("who", f"Signed in with the token {sha256(TOKENS['writer'])[:12]}")
+            self.see("who", f"Signed in as writer, with the token {sha256(TOKENS['writer'])[:12]}")
             self.see("troubles", "writer may not watch the cluster")
             self.see("ns", "default")
             self.tab.enter("key", self.prefix)

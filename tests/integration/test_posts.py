@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
 # labels: integration plain
-"""post() of both libraries gives each follower each post once, while proxies and a node die."""
+"""With both libraries, each follower gets what the author has, while proxies and a node die."""
 import asyncio
 import itertools
 import subprocess
+import threading
+import time
 import unittest
+from unittest import mock
 
+from chance import drawn
 from clients import javascript
 from clients.javascript import quorate
 from cluster import ClusterTest, Threads, wait_until
@@ -80,6 +84,72 @@ class Python(ClusterTest):
                                    timeout=60)
         self.assert_all_have(posts)
 
+    def test_posts_repetitions_edits_and_deletes_race(self):
+        def insist(call, *arguments, **options):
+            while True:
+                try:
+                    return call("social", self.prefix, *arguments, **options)
+                except quorate.NotFound:  # An edit has come after the delete.
+                    return None
+                except quorate.QuorateError:
+                    time.sleep(0.01)
+
+        def play(number):
+            deed, delay, level, victim = plan[number]
+            time.sleep(delay)
+            if deed == "kill":
+                victim.kill()
+            elif deed == "edit":
+                insist(clients[number].edit_post, post, f"edit {number}", followers, level=level)
+            elif deed == "delete":
+                insist(clients[number].delete_post, post, followers, level=level)
+            else:
+                known = {"entry_id": post} if deed == "continue" else {"idempotency_key": key}
+                self.assertEqual(insist(clients[number].post, "first", followers, level=level,
+                                        **known), post)
+
+        chance, clients = drawn("race"), [self.connect() for _ in range(5)]
+        followers, deleted = self.followers, set()
+        for number in range(6):
+            key = f"{self.prefix} {number}"
+            post = self.judge.post("social", self.prefix, "first", [], idempotency_key=key)
+            deeds = ["repeat", "continue", "edit", chance.choice(["edit", "repeat"]),
+                     "delete" if number % 2 else "edit"]
+            victims = self.cluster.proxies[number % 3 % 2], chance.choice(self.cluster.nodes)
+            plan = [(deed, chance.uniform(0, 0.02), chance.choice(["eventual", "quorum"]), victim)
+                    for deed, victim in [*zip(deeds, 5 * [None]), *zip(2 * ["kill"], victims)]]
+            with Threads(play, len(plan)):
+                pass
+            deleted |= {post} if "delete" in deeds else set()
+            for process in victims:
+                process.start()
+            self.cluster.wait_for_links()
+        posts = [(entry.id, entry.text)
+                 for entry in self.judge.entries("social", self.prefix, level="all")]
+        self.assertEqual([(post in deleted, text[:4]) for post, text in posts],
+                         3 * [(False, "edit")])
+        self.assert_all_have(posts)
+
+    def test_a_follower_gets_a_copy_that_is_far_behind(self):
+        def follow():
+            for entry in self.connect().follow_timeline("social", home):
+                got.append(entry.text)
+                if entry.text == "last":
+                    return
+
+        home, got = self.followers[0], []
+        post = self.judge.post("social", self.prefix, "late", [])
+        self.judge.batch({"op": "append", "ns": "social", "key": home, "value": "newer",
+                          "level": "all"} for _ in range(250))
+        follower = threading.Thread(target=follow, daemon=True)
+        follower.start()
+        wait_until(lambda: len(got) == 250, 60, "it has the newer entries")
+        self.judge.post("social", self.prefix, "late", [home], entry_id=post)
+        wait_until(lambda: "late" in got, 60, "it has the late copy")
+        self.judge.append("social", home, "last")
+        follower.join()
+        self.assertEqual(got, [*250 * ["newer"], "late", "last"])
+
 
 @unittest.skipUnless(javascript.NODE, "node is not installed (package nodejs)")
 class Node(Python):
@@ -98,12 +168,12 @@ class Iterators(ClusterTest):
     def test_names_are_read_one_batch_at_a_time(self):
         def names():
             for number in range(3 * BATCH):
-                self.assertLessEqual(number - len(receipts), BATCH)
+                self.assertLessEqual(number, BATCH * max(len(receipts), 1))
                 yield f"{self.prefix}/{number}"
 
         receipts = []
         self.q.post("social", self.prefix, "hello", names(), on_receipt=receipts.append)
-        self.assertEqual(len(receipts), 1 + 3 * BATCH)
+        self.assertEqual(len(receipts), 1 + 3)
 
     def test_if_the_names_cannot_be_read_none_is_called_missing(self):
         def names():
@@ -150,14 +220,35 @@ class Iterators(ClusterTest):
         self.assertEqual(self.q.append("social", self.prefix, "hello", idempotency_key=key), post)
         self.assertEqual(rest, ["undefined", "OutcomeUnknown", key, post, "undefined"])
 
+    def test_a_follower_looks_back_less_often_while_nothing_is_late(self):
+        def skip_wait(_sender, _page, _tag, wait, _call):
+            waits.append(wait)
+            clock.monotonic.return_value += wait
+            if len(waits) in (6, 8):
+                self.q.post("social", self.prefix, "late", [home], entry_id=late.pop(), level="all")
+
+        home, waits, clock = f"{self.prefix}/home", [], mock.Mock(wraps=time)
+        late = [self.q.post("social", self.prefix, "late", []) for _ in range(2)]
+        self.q.batch({"op": "append", "ns": "social", "key": home, "value": "newer", "level": "all"}
+                     for _ in range(101))
+        clock.monotonic.return_value = int(time.monotonic())
+        with mock.patch.object(quorate, "time", clock), \
+                mock.patch.object(quorate._Sender, "has_changed", skip_wait):
+            got = [entry.text for entry in
+                   itertools.islice(self.q.follow_timeline("social", home), 103)]
+        self.assertEqual((got[101:], waits), (2 * ["late"], [5, 10, 20, 40, 50, 50, 5, 10]))
+
     def test_asyncio_posts_to_the_elements_of_a_set(self):
         async def post():
             async with quorate.AsyncQuorate(self.url, timeout=60) as q:
-                return await q.post("social", "ada", "hello", q.elements("social", self.prefix))
+                post = await q.post("social", "ada", "hello", q.elements("social", self.prefix))
+                await q.edit_post("social", "ada", post, "again", q.elements("social", self.prefix))
+                return post, "again"
 
         self.q.add_elements("social", self.prefix, [f"{self.prefix}/grace"])
         self.assertEqual([asyncio.run(post())],
-                         [entry.id for entry in self.q.entries("social", f"{self.prefix}/grace")])
+                         [(entry.id, entry.text)
+                          for entry in self.q.entries("social", f"{self.prefix}/grace")])
 
 
 if __name__ == "__main__":

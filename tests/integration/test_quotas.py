@@ -41,7 +41,7 @@ class Quotas(ClusterTest):
             self.assertEqual(client.put(key, bytes(60000), "level=all").status, 204)
         self.await_space("shop", 120000, 121000)
         self.assertRegex(self.cluster.quorate("namespace", "list"),
-                         r"(?m)^shop .* none +120 kB +100 kB$")
+                         r"(?m)^shop .* none +120 kB +100 kB +none$")
         for answer in (client.put("c", b"1"), client.add("c", 1), client.patch("c", {"a": 1})):
             self.assert_refused(answer)
         lines = [{"op": "delete", "ns": "shop", "key": "a"},
@@ -61,11 +61,15 @@ class Quotas(ClusterTest):
 
     def test_collections_count_and_a_higher_quota_helps(self):
         client = self.client
-        self.assertLess(client.request("POST", "/v1/timelines/feed/t?level=all",
-                                       bytes(60000)).status, 300)
+        post, old = (client.request("POST", "/v1/timelines/feed/t?level=all",
+                                    value).headers["Location"] for value in (bytes(60000), "old"))
         self.await_space("feed", 60000, 61000)
         elements = json.dumps({"elements": ["e"]})
         self.assert_refused(client.request("POST", "/v1/timelines/feed/t", b"1"))
+        self.assert_refused(client.request("PUT", post, b"1"))
+        self.assert_refused(client.request("POST", f"{post}:copy", '{"names": ["home"]}'))
+        client.request("DELETE", f"{old}?level=all")
+        self.assertEqual(client.request("POST", f"{old}:copy", '{"names": ["home"]}').status, 200)
         self.assert_refused(client.request("POST", "/v1/sets/feed/s:add", elements, JSON))
         self.assertLess(client.request("POST", "/v1/sets/feed/s:remove", elements, JSON).status,
                         300)

@@ -55,7 +55,7 @@ class Rclones(ClusterTest):
                 run_command(proxy, "backup", self.folder / str(number), "--namespace=default",
                             "--keep=1d", "--copy-to", there, status=0)
                 self.client.delete("a")
-                run_command(proxy, "restore", there, status=0)
+                run_command(proxy, "restore", there, "--only-missing", status=0)
                 self.assertEqual(self.client.get("a").body, photo)
 
     def test_that_of_the_system(self) -> None:

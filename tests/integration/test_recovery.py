@@ -95,7 +95,8 @@ class Recovery(GuardedTest):
         self.assertEqual((settings(), read(shop)), (before, 401))
         lesser = self.add("lesser", "--write=*", "--grant")
         self.assertIn("only if it has all their rights",
-                      self.quorate(*restore, "--tokens", token=lesser, status=1).stderr)
+                      self.quorate(*restore, "--tokens", "--leave-open", token=lesser,
+                                   status=1).stderr)
         self.quorate("token", "revoke", "lesser", "--wait=300")
         self.assertRegex(self.quorate(*restore, "--tokens").stdout, r"(?s)as of 2\d+-.* shop ")
         self.assertEqual(self.quorate("token", "list").stdout, listed.stdout)

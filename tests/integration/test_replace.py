@@ -37,9 +37,10 @@ class Random(GuardedTest):
         self.enterContext(mock.patch.dict(os.environ, XDG_STATE_HOME=str(cluster.folder)))
         self.relay = StepRelay(self, TlsTest.port_of(self.first))
         self.client = self.enterContext(quorate.Quorate(
-            f"http://127.0.0.1:{self.first.http_port}", token=ADMIN, timeout=120))
+            f"http://127.0.0.1:{self.first.http_port}", token=ADMIN, timeout=120,
+            headers=lambda: {"Quorate-Closing": "restore"}))
         self.writer, self.data = Writer(self.client, self.chance), Data({one: {} for one in KINDS})
-        token = self.quorate("token", "add", "restorer", "--write=*").stdout.strip()
+        token = self.quorate("token", "add", "restorer", "--write=*", "--operate").stdout.strip()
         self.words = [COMMAND, "--url", f"https://localhost:{self.relay.http_port}", "--timeout=3",
                       "--cacert", certificates.authority_pem, f"-HAuthorization: Bearer {token}",
                       "restore", cluster.folder / "saved", "--replace", "--yes"]
@@ -77,13 +78,7 @@ class Random(GuardedTest):
         self.data = found
         return run.returncode
 
-    def write_meanwhile(self, _: Any) -> None:
-        """A write after the last comparison would rightly go unnoticed, so there is none."""
-        if self.select(read_cluster(self.client, self.names), True) != \
-                self.select(self.saved, True):
-            self.write(3)
-
-    def test_it_is_killed_and_disturbed_at_random_steps(self) -> None:
+    def test_it_is_killed_at_random_steps(self) -> None:
         self.write(60)
         self.saved = copy.deepcopy(self.data)
         self.quorate("backup", self.cluster.folder / "saved")
@@ -93,9 +88,6 @@ class Random(GuardedTest):
             self.write(25)
             if number == ROUNDS - 2:
                 self.chance.choice(self.cluster.nodes).kill()
-            if number % 2:
-                self.replace(self.write_meanwhile)
-                self.write(25)
             self.replace(subprocess.Popen.kill)
             self.assertEqual(self.replace(), 0, self.said)
 
@@ -123,7 +115,7 @@ class Operator(ClusterTest):
         self.assertEqual(run.returncode, 0, run.stdout)
         return run.stdout
 
-    def answer(self, text: bytes, *words: Any, meanwhile: Callable[[], object] = str) -> str:
+    def answer(self, text: bytes, *words: Any) -> str:
         """Answers the question in a way that changes nothing. Returns all that was said."""
         near, far = pty.openpty()
         self.addCleanup(os.close, near)
@@ -133,7 +125,6 @@ class Operator(ClusterTest):
             said = ""
             while "[y/N]" not in said and run.stdout and (letter := run.stdout.read(1)):
                 said += letter
-            meanwhile()
             os.write(near, text)
             said += run.communicate()[0]
         self.assertEqual(run.returncode, 1, said)
@@ -150,7 +141,7 @@ class Operator(ClusterTest):
                   "quorate backup backups --keep 14d")
         before = self.quorate("export", "bank").splitlines()
         self.assertNotIn("replayed", self.type(f"bank.py open bob; bank.py pay ada bob 40; {book}"))
-        self.quorate("put", "bank/account/ada", "0")
+        self.quorate("put", "bank/ledger/ada", "0")
         self.quorate("backup", self.folder / "backups", "--keep=14d")
         moment = self.quorate("verify", self.folder / "backups", "--list").split("\n")[3].split()[2]
         self.type(re.sub(r"--before \S+", f"--before {moment} --yes", go_back) + "bank.py audit")
@@ -159,7 +150,7 @@ class Operator(ClusterTest):
             self.assertEqual("markers exist: 2 bookings" in self.type(book_again), is_again)
             self.assertEqual(self.quorate("get", "bank/till"), "7")
 
-    def test_nothing_changes_without_consent_beside_a_client_or_after_damage(self) -> None:
+    def test_nothing_changes_without_consent_or_after_damage(self) -> None:
         for key in "changed", "deleted":
             self.client.put(key, b"old")
         for _ in range(2):
@@ -170,34 +161,9 @@ class Operator(ClusterTest):
             self.client.put(key, b"new")
         self.assertIn("add --yes", self.quorate("restore", self.saved, "--replace", status=2))
         self.assertIn("1 record to delete, 1 to overwrite, 1 to bring back", self.answer(b"n\n"))
-        self.assertIn("a client has just written the key 'other'",
-                      self.answer(b"y\n", meanwhile=lambda: self.client.put("other", b"1")))
         max(self.saved.glob("*Z/default.ndjson.gz")).write_bytes(b"")
         self.assertIn("in doubt", self.quorate("restore", self.saved, "--replace", "-y", status=1))
         self.assertEqual([self.client.get(key).body for key in ("changed", "added")], [b"new"] * 2)
-
-    def test_a_write_is_noticed_although_its_version_was_promised_before_the_restore(self) -> None:
-        self.quorate("backup", self.saved, "--namespace=bank")
-        self.client.put("busy", b"before", namespace="bank")
-        self.assertIn("a client has just written the key 'busy'", self.answer(
-            b"y\n", meanwhile=lambda: self.client.put("busy", b"meanwhile", namespace="bank")))
-
-    def test_a_write_is_noticed_although_the_first_look_at_the_change_feed_failed(self) -> None:
-        to_lose = ["the request", "its immediate repeat on a new connection"]
-
-        def lose(data: bytes) -> None:
-            if b"since=now" in data and to_lose:
-                raise ConnectionResetError(to_lose.pop(0))
-
-        self.quorate("backup", self.saved, "--namespace=default")
-        self.client.put("added", b"mistake")
-        self.addCleanup(self.client.delete, "added")  # The other cases count this namespace's keys.
-        relay = StepRelay(self, self.proxy.http_port)
-        relay.before = lose
-        self.assertIn("a client has just written the key 'added'", self.answer(
-            b"y\n", f"--url=http://127.0.0.1:{relay.http_port}",
-            meanwhile=lambda: self.client.put("added", b"meanwhile")))
-        self.assertEqual(to_lose, [])
 
     def test_a_quota_stops_it_before_the_first_delete_or_not_at_all(self) -> None:
         self.quorate("namespace", "add", "shop", "--kind=cas")

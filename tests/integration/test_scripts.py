@@ -24,7 +24,7 @@ LINES = ["--version", "--help", "status", "top", "compare 0", "key default/a", "
          "watch default/a --limit 1", "export default", "import default {folder}/lines",
          "backup {folder}/new --namespace social", "restore {folder}/backup",
          "verify {folder}/backup",
-         "namespace list", "namespace add new --kind lww",
+         "namespace list", "namespace open social", "namespace add new --kind lww",
          "namespace set social --value-max 999", "try status", "try start",
          "weights node-1=50 --yes", "zones a=node-1,node-2,node-3 --yes"]
 # These need other nodes, a plan, an access file or a second cluster to print more than their help.

@@ -227,6 +227,34 @@ class Copies(SnapshotTest):
         self.assertIn('{"op":"export-failed"}\n', said)
 
 
+class InProgress(SnapshotTest):
+    def test_a_busy_key_is_read_long_after_its_moment_with_a_node_down(self):
+        """The key's ring has forgotten the write by then, so only the nodes can vouch for it."""
+        written = [0]
+
+        def write(_):
+            client = self.cluster.client(0, namespace="bank")
+            while not writer.stop.is_set():
+                if client.put(self.prefix, b"%d" % (written[0] + 1), "timeout=20s").status == 204:
+                    written[0] += 1
+
+        self.cluster.nodes[2].kill()
+        self.addCleanup(self.cluster.wait_for_links)
+        self.addCleanup(self.cluster.nodes[2].start)
+        writer = Threads(write, 1)
+        with writer:
+            wait_until(lambda: written[0] > 0, 60, "the key is written")
+            taken = [(written[0], self.take("?timeout=20s"), written[0]) for _ in range(12)]
+            wait_until(lambda: written[0] > taken[-1][2] + 40, 60, "the ring has moved on")
+        for before, snapshot, after in taken:
+            answer = self.client.get(self.prefix, f"snapshot={snapshot}")
+            self.assertEqual(answer.status, 200, answer)
+            self.assertIn(int(answer.body), range(before, after + 2))
+            for order in ("", "&order=key"):
+                self.assertEqual(self.listed(f"snapshot={snapshot}&values=1{order}"),
+                                 {self.prefix: answer.body.decode()})
+
+
 class Halfway(SnapshotTest):
     def test_a_proxy_dies_in_many_batches(self):
         pairs = [(f"{self.prefix}{i}a", f"{self.prefix}{i}b") for i in range(16)]

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 # labels: integration sanitized
-"""Strong and descending listings, with which an account's last payments are one request."""
+"""Strong, descending and bounded listings, with which a statement is one request."""
 import unittest
 import urllib.parse
+from typing import Any
 
 from chance import drawn
 from cluster import Threads, wait_until
@@ -31,6 +32,11 @@ def read_all(client, namespace="bank", **query):
 
 
 class Descending(BatchTest):
+    options: dict[str, Any] = {"namespaces": [
+        {"id": 1, "name": "default", "kind": "mixed"}, {"id": 2, "name": "bank", "kind": "cas"},
+        {"id": 3, "name": "cache", "kind": "lww"},
+        {"id": 4, "name": "grouped", "kind": "cas", "group_depth": 1}]}
+
     def write_keys(self, namespace):
         """Returns the keys that are left, sorted. Others lie around them, or are deleted."""
         prefix = self.prefix.encode() + b"\xff"
@@ -57,6 +63,59 @@ class Descending(BatchTest):
                              before=before), [key for key in keys[::-1] if key < before])
             everything = read_all(self.client, namespace, order="key")
             self.assertEqual(read_all(self.client, namespace, order="key-desc"), everything[::-1])
+
+    def test_two_bounds_give_the_keys_between_them_in_both_orders(self):
+        """Bounds are keys, deleted keys, their neighbours, or outside the prefix, and may be
+        equal or the wrong way round."""
+        self.prefix += "/"
+        for namespace in "default", "grouped":
+            prefix, keys = self.write_keys(namespace)
+            bounds = [*CHANCE.sample(keys, 12), b"", b"!", b"\xff", prefix, prefix[:-1], *(
+                prefix + bytes(CHANCE.choices([0, 1, 97, 255], k=size)) for size in 4 * [1, 2, 4])]
+            for _ in range(100):
+                after, before = sorted(CHANCE.choices(bounds, k=2), reverse=CHANCE.random() < 0.2)
+                query = {"prefix": prefix, "after": after, "before": before,
+                         "order": CHANCE.choice(["key", "key-desc"]),
+                         "level": CHANCE.choice(["eventual", "session", "quorum", "strong", "all"]),
+                         "limit": CHANCE.choice([3, 7, 1000])}
+                between = [key for key in keys if after < key and (not before or key < before)]
+                self.assertEqual(read_all(self.client, namespace, **query),
+                                 sorted(between, reverse=query["order"] == "key-desc"), query)
+
+    def test_a_key_that_is_encoded_again_is_refused(self):
+        prefix = f"{self.prefix}/"
+        self.lines(*(self.line("put", prefix + name, value="") for name in "ab"))
+        key = read_page(self.client, "default", prefix=prefix, order="key").json["keys"][0]["key"]
+        answer = read_page(self.client, "default", prefix=prefix, after=key)
+        self.assertEqual((answer.status, answer.slug), (400, "bad-query"), answer)
+        self.assertIn("decode it", answer.problem["detail"])
+        self.assertEqual(read_all(self.client, "default", prefix=prefix,
+                                  after=urllib.parse.unquote(key)), [f"{prefix}b".encode()])
+
+    def test_the_longest_bounds_fit_a_cursor(self):
+        keys = [f"{self.prefix}{name}".ljust(4096, "x") for name in "abcde"]
+        self.lines(*(self.line("put", key, value="") for key in keys))
+        self.assertEqual(read_all(self.client, "default", after=keys[0], before=keys[4], limit=1,
+                                  level="quorum"), [key.encode() for key in keys[1:4]])
+
+    def test_waiters_with_different_ends_get_their_own_pages(self):
+        ends, found = "bcd", {}
+
+        def follow(number):
+            client = self.cluster.client()
+            query = {"prefix": self.prefix, "before": self.prefix + ends[number], "level": "strong"}
+            page = read_page(client, "default", **query)
+            while len(keys_of(page)) <= number:
+                later = read_page(client, "default", {"If-None-Match": page.headers["ETag"]},
+                                  wait="5s", **query)
+                page = page if later.status == 304 else later
+            found[ends[number]] = len(keys_of(page))
+
+        with Threads(follow, len(ends)):
+            proxy = self.cluster.proxies[0]
+            wait_until(lambda: proxy.metric("quo_http_requests_waiting") >= 4, 30, "all wait")
+            self.lines(*(self.line("put", self.prefix + name, value="") for name in "dcba"))
+        self.assertEqual(found, {"b": 1, "c": 2, "d": 3})
 
     def test_a_snapshot_descends_too(self):
         self.one("put", self.prefix + "a", value="")
@@ -92,13 +151,10 @@ class Descending(BatchTest):
         snapshot = self.client.request("POST", "/v1/snapshots").json["id"]
         for query, slug, advice in (
                 ({"order": "down"}, "bad-query", "key-desc"),
-                ({"before": "z"}, "bad-query", "add order=key-desc"),
-                ({"order": "key-desc", "after": "a"}, "bad-query", "use before"),
-                ({"order": "key-desc", "before": "!"}, "bad-query", "before all keys"),
                 ({"order": "key-desc", "partitions": 0}, "bad-query", "sorted"),
                 ({"order": "key-desc", "cursor": up}, "bad-cursor", "without order=key-desc"),
                 ({"cursor": down}, "bad-cursor", "with order=key-desc"),
-                ({"order": "key-desc", "cursor": down, "before": "z"}, "bad-cursor", "leave one"),
+                ({"order": "key-desc", "cursor": down, "before": "z"}, "bad-cursor", "leave out"),
                 ({"level": "strong", "else": "eventual"}, "bad-consistency", "level quorum"),
                 ({"level": "strong", "partitions": 0}, "bad-consistency", "level quorum"),
                 ({"level": "strong", "snapshot": snapshot}, "bad-consistency", "snapshot")):
@@ -109,14 +165,14 @@ class Descending(BatchTest):
 
 
 class DescendingInMemory(Descending):
-    options = {"node_settings": 'engine = "memory";'}
+    options = {**Descending.options, "node_settings": 'engine = "memory";'}
 
 
 class Statements(AtomicTest):
     options = {"proxies": 2}
 
     def pay(self, client, name):
-        """Pays 1 as the manual says, with a numbered entry that has the running balance."""
+        """Pays 1 with a numbered entry, which racing payments have to compete for."""
         while True:
             page = read_page(client, prefix=f"{self.prefix}entry/", order="key-desc",
                              level="strong", limit=1, values="bytes")

@@ -93,7 +93,8 @@ class WithoutLedger(StoredMirror):
         self.change_again()
         self.copy.delete("default", "still/1")
         self.assertIn("left it: the key 'still/1'", self.mirror("--once", status=1))
-        self.copy.batch([{"op": "put", "ns": "default", "key": "still/1", "ttl": "none"}])
+        self.meddler("default").batch([
+            {"op": "put", "ns": "default", "key": "still/1", "ttl": "none"}])
         self.mirror("--once")
         self.assert_equal()
         # The old command refuses this format, and so cannot skip the ledger.

@@ -87,7 +87,8 @@ class Tenants(AccessTest):
         """Yields targets and headers: one plain request, and one for each value of a parameter."""
         def path(operation_id):
             values = {"ns": namespace, "key": "k", "element": "e", "slug": "forbidden", "node": "n",
-                      "relation": "operation", "id": operation_id, "sha256": "0" * 64}
+                      "relation": "operation", "id": operation_id, "sha256": "0" * 64,
+                      "closing": "0" * 15 + "1"}
             return re.sub(r"{(\w+)}", lambda match: values[match[1]], template)
 
         plain = path("0" * 31 + "1" + version_ahead()[:16] if "/operations/" in template

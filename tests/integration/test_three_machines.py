@@ -100,7 +100,9 @@ print(q.get("default", "k").text)'"""), "one\n")
         wait_until(lambda: self.machines[1].run(
             "runuser -u nobody -- grep -q 'default.} [1-9]' "
             "/var/lib/quorate-mirror/quorate-mirror.prom")[0] == 0, 60, "the copy is whole")
-        self.assertEqual(self.type(1, "quorate get --url http://127.0.0.1:18080 default/k"), "one")
+        read = "quorate get --url http://127.0.0.1:18080 default/k"
+        self.assertIn("namespace-closed", self.type(1, read, fails=True))
+        self.assertEqual(self.type(1, read + " --level eventual"), "one")
         self.type(1, "runuser -u nobody ls /var/lib/quorate-backup/chains", fails=True)
         self.type(1, "systemctl disable --now quorate-mirror && quorate try stop && "
                      "! systemctl is-failed quorate-mirror")

@@ -90,6 +90,8 @@ class TotalLoss(Site):
         self.operate(under("The five commands"))
         self.await_status(0, "There is no backup yet")
         self.type(0, "quorate namespace add bank --kind cas")
+        self.operate("ssh root@10.0.0.1 quorate token add shop --write default --write bank "
+                     ">shop.token")
         self.operate("quorate edit cluster.secret --name db.test; cp cluster.secret early.secret\n"
                      "cp cluster-authority.pem trusted.pem")
         self.assertIn("undamaged", self.operate(block("destination", "quorate edit")))

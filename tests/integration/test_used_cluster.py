@@ -155,6 +155,7 @@ class Commands(UsedTest):
     def add_and_remove_namespaces(self) -> None:
         self.quorate("namespace", "add", "gone", "--kind", "mixed", says="gone is there")
         self.quorate("put", "gone/key", "value", "--level", "all")
+        self.quorate("namespace", "open", "gone", says="is not closed")
         self.quorate("namespace", "remove", "--yes", "gone")
 
     def manage_tokens(self) -> None:
@@ -299,6 +300,11 @@ class Commands(UsedTest):
         self.quorate("watch", "--limit", "1", "default/colour", says="red")
         self.quorate("key", "default/key-1", says="node-")
         self.quorate("release", "bank/account", says="Nothing holds bank/account")
+        self.quorate("ls", "--all-types", "default/col", says="key\tdefault/colour")
+        self.quorate("export", "default", "--prefix", "col", says='"value":"red"')
+        self.quorate("del", "--prefix", "--all-types", "default/none", says="0 keys deleted")
+        self.quorate("ls", "default/", "--after", "default/b", "--before", "default/d",
+                     says="default/colour")
         self.quorate("del", "default/colour")
         self.assertEqual(self.quorate("ls", "default/").split(),
                          sorted(f"default/key-{number}" for number in range(KEYS)))
@@ -315,7 +321,7 @@ class Commands(UsedTest):
         self.quorate("backup", "--chain", folder)
         self.quorate("del", "--prefix", "default/key-", says=f"{KEYS} keys deleted")
         self.quorate("restore", "--prefix", "key-1", "--only-missing", folder, says="11 keys")
-        self.quorate("restore", "--namespace", "default", folder)
+        self.quorate("restore", "--namespace", "default", "--only-missing", folder)
         self.quorate("restore", "--namespace", "default", "--into", "cache", folder)
         self.assert_whole(self.cluster.client(namespace="cache"))
         self.assert_whole(self.cluster.client())

@@ -44,15 +44,80 @@ class Values(unittest.TestCase):
         self.addCleanup(process.kill)
         return process
 
-    def test_what_the_page_prints(self):
+    def type_section(self, heading):
         page = (ROOT / "deploy" / "docs" / "command.md").read_text(encoding="utf-8")
-        examples = list(examples_of(page.partition("\n## Keys\n")[2].partition("\n## ")[0]))
+        examples = list(examples_of(page.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]))
         self.assertGreater(len(examples), 3)
         for example in examples:
-            printed = subprocess.run(f'PATH="$PWD/deploy:$PATH"; {example.command}', shell=True,
-                                     cwd=ROOT, check=True, text=True, env=self.environment,
-                                     stdout=subprocess.PIPE).stdout
-            self.assertEqual(printed.rstrip("\n"), example.output)
+            printed = subprocess.run(
+                ["sh", "-c", f'PATH="$0:$PATH"; {example.command}', COMMAND.parent], check=True,
+                cwd=self.cluster.folder, text=True, env=self.environment, stdout=subprocess.PIPE)
+            self.assertEqual(printed.stdout.rstrip("\n"), example.output)
+
+    def add_user(self, prefix):
+        """`prefix` is percent-encoded."""
+        for method, path, body in (("PUT", "kv/social/{}profile", b"Zed"),
+                                   ("POST", "timelines/social/{}posts", b"hello"),
+                                   ("POST", "sets/social/{}friends:add", b'{"elements":["ada"]}'),
+                                   ("POST", "counters/social/{}likes:add", b'{"by":3}')):
+            answer = self.client.request(method, "/v1/" + path.format(prefix), body=body)
+            self.assertLess(answer.status, 300, answer.body)
+
+    def test_what_the_page_prints(self):
+        self.type_section("Keys")
+
+    def test_one_user_is_exported_erased_and_imported(self):
+        def export(*words):  # Each export gives a counter's line another Idempotency-Key.
+            return re.sub(rb'"[0-9a-f]{16}-', b"", self.run_it("export", "social", *words).stdout)
+        self.add_user("zed%2F")
+        self.add_user("zedekiah%2F")
+        both = export("--prefix", "zed")
+        self.assertEqual(both.count(b"\n"), 8)
+        self.assertCountEqual(export("--prefix", "zed", "--unsorted").split(b"\n"),
+                              both.split(b"\n"))
+        self.type_section("Export and erase one user")
+        self.assertEqual(export("--prefix", "zed").splitlines(),
+                         [line for line in both.splitlines() if b"zedekiah" in line])
+        self.assertIn(b"nothing in social begins with zed/",
+                      self.run_it("export", "social", "--prefix", "zed/").stderr)
+        self.run_it("import", "social", self.cluster.folder / "zed.ndjson")
+        self.assertEqual(export("--prefix", "zed"), both)
+
+    def test_what_is_left_out_is_named(self):
+        self.add_user("odd%2F%FF%20%2B%3Aadd")
+        for words, printed in ((["ls"], b"social/odd/\\xff +:addprofile\n"),
+                               (["del", "--prefix"], b"1 key deleted\n")):
+            run = self.run_it(*words, "social/odd/")
+            self.assertEqual(run.stdout, printed)
+            self.assertIn(b"also timelines, sets and counters with this prefix", run.stderr)
+        listed = self.run_it("ls", "--all-types", "--json", "--limit", "2", "social/odd/").stdout
+        self.assertEqual([json.loads(line)["type"] for line in listed.splitlines()],
+                         ["timeline", "set"])
+        relay = FaultyRelay(self.client.port)
+        self.addCleanup(relay.close)
+        relay.plan([None, "outage"])
+        self.assertIn(b"looking for them has failed",
+                      self.run_it("del", "--prefix", "social/odd/", "--url", relay.url).stderr)
+        self.assertEqual(self.run_it("del", "--prefix", "--all-types", "social/odd/").stdout,
+                         b"0 keys, 1 timeline, 1 set, 1 counter deleted\n")
+        for words in ["ls"], ["del", "--prefix"]:
+            self.assertEqual(self.run_it(*words, "social/odd/").stderr, b"")
+
+    def test_in_other_kinds_a_counter_is_a_key(self):
+        self.client.add("plain/likes", 5)
+        self.assertEqual(self.run_it("ls", "--all-types", "default/plain/").stdout,
+                         b"key\tdefault/plain/likes\n")
+        self.assertEqual(self.run_it("del", "--prefix", "--all-types", "default/plain/").stdout,
+                         b"1 key deleted\n")
+
+    def test_more_collections_than_a_page_holds(self):
+        lines = [json.dumps({"op": "add", "ns": "social", "key": f"crowd/{number}", "by": number})
+                 for number in range(1001)]
+        self.client.request("POST", "/v1/batch", body="\n".join(lines).encode(),
+                            headers={"Content-Type": "application/x-ndjson"})
+        self.assertEqual(self.run_it("del", "--prefix", "--all-types", "social/crowd/").stdout,
+                         b"0 keys, 0 timelines, 0 sets, 1,001 counters deleted\n")
+        self.assertEqual(self.run_it("ls", "--all-types", "social/crowd/").stdout, b"")
 
     def test_bytes_stay_as_they_are(self):
         key, value = b"bytes/\xff %2F+?\x1b", bytes(range(256)) * 300
@@ -100,7 +165,10 @@ class Values(unittest.TestCase):
         self.client.put("kept", b"1")
         for words in (["put", "default/kept", "2", "--if-match", ""], ["put", "default", "2"],
                       ["put", "default/kept", "2", "--file", "x"], ["del", "--prefix", "default/"],
-                      ["del", "--prefix", "default/k", "--if-match", "*"], ["ls", "--limit", "0"]):
+                      ["del", "--prefix", "default/k", "--if-match", "*"], ["ls", "--limit", "0"],
+                      ["del", "--all-types", "default/kept"], ["ls", "--all-types"],
+                      ["del", "--prefix", "--all-types", "default/"],
+                      ["export", "default", "--prefix", ""]):
             self.run_it(*words, status=2)
         self.run_it("put", "default/kept", "2", "--ttl", "", status=1)
         self.assertEqual(self.client.get("kept").body, b"1")
@@ -142,6 +210,16 @@ class Values(unittest.TestCase):
                          [f"default/{key}" for key in keys])
         self.assertEqual(self.run_it("ls", "default/many/", "--reverse", "--level", "strong")
                          .stdout.decode().split(), [f"default/{key}" for key in reversed(keys)])
+        for words, between in ((["--after", "default/many/0998"], keys[999:]),
+                               (["--before", "default/many/1000"], ["many", *keys[:1000]]),
+                               (["--after", "default/many", "--reverse"], keys[::-1]),
+                               (["--after=default/many/0002", "--before=default/many/0005",
+                                 "--reverse"], ["many/0004", "many/0003"])):
+            self.assertEqual(self.run_it("ls", "default/many", *words).stdout.decode().split(),
+                             [f"default/{key}" for key in between])
+        for bound in "0998", "many/0998":
+            self.assertIn(b"such as default/many/2027",
+                          self.run_it("ls", "default/many/", "--after", bound, status=2).stderr)
         self.assertEqual(self.run_it("watch", "--prefix", "default/many/", "--level", "all",
                                      "--limit", "1001").stdout.count(b"\n"), 1001)
         self.watch_many(keys)

@@ -76,7 +76,12 @@ static uint64_t heard_from(const struct claim *c, uint32_t node)
 {
     const struct sim *sim = c->sim;
     uint64_t last = sim->replied_at[c->op->proxy][node];
-    for (uint32_t p = 0; p < sim->swarm.proxies && c->op->is_consensus && sim->swarm.seats; p++)
+    /* A read, or the adoption of a weak write, is forwarded only after two phases of its own. */
+    const bool may_be_forwarded =
+        c->op->is_consensus ||
+        (c->response->receipt.round_trips > 2 &&
+         (sim->swarm.kind == QUO_KIND_CAS || sim->swarm.kind == QUO_KIND_MIXED));
+    for (uint32_t p = 0; p < sim->swarm.proxies && may_be_forwarded && sim->swarm.seats; p++)
         last = QUO_MAX(last, sim->replied_at[p][node]);
     return last;
 }

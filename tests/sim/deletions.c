@@ -428,14 +428,27 @@ static void restart_process(struct sim *sim, struct sim_process *process)
     sim_at(sim, sim->now + 1, SIM_EVENT_START, process, 0, NULL);
 }
 
-static void restart_proxies(struct sim *sim)
+void sim_restart_proxies(struct sim *sim)
 {
     for (uint32_t p = 0; p < sim->swarm.proxies; p++)
         restart_process(sim, sim_proxy(sim, p));
 }
 
+void sim_restart_nodes(struct sim *sim)
+{
+    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
+        restart_process(sim, sim_node(sim, n));
+    sim_advance(sim, sim->now + 500 * SIM_MS);
+}
+
+void sim_start_collecting(struct sim *sim)
+{
+    sim->swarm.collect_every_ms = COLLECT_EVERY_MS;
+    sim_restart_nodes(sim);
+}
+
 /* The grace period is shortened, because a day would take too many events. */
-static void collect_deletes(struct sim *sim)
+void sim_collect_deletes(struct sim *sim)
 {
     const uint64_t until = sim->now + COLLECTION_US;
     sim->swarm.grace_ms = GRACE_MS;
@@ -447,7 +460,7 @@ static void collect_deletes(struct sim *sim)
         sim_process_end_turn(node);
     }
     /* Their checks on live traffic would miss the deletes that they have seen. */
-    restart_proxies(sim);
+    sim_restart_proxies(sim);
     do
         sim_advance(sim, sim->now + 500 * SIM_MS);
     while (has_tombstones(sim) && sim->now < until && !sim_failed(sim));
@@ -456,12 +469,9 @@ static void collect_deletes(struct sim *sim)
 static void let_a_day_pass(struct sim *sim)
 {
     struct remains before, after;
-    sim->swarm.collect_every_ms = COLLECT_EVERY_MS;
-    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
-        restart_process(sim, sim_node(sim, n));
-    sim_advance(sim, sim->now + 500 * SIM_MS);
+    sim_start_collecting(sim);
     const bool is_known = !has_hints(sim) && read_remains(sim, &before);
-    collect_deletes(sim);
+    sim_collect_deletes(sim);
     /* The first page has leftovers deleted, and the second shows that nothing else was. */
     for (int i = 0; i < 2 && sim->swarm.kind == QUO_KIND_CRDT; i++) {
         (void)check_timeline(sim, "once deletes are collected");
@@ -487,7 +497,7 @@ void sim_deletions(struct sim *sim)
         return;
     sim_note(sim, "deletions begin");
     /* New proxies have no clock that was corrected, so later attempts get higher versions. */
-    restart_proxies(sim);
+    sim_restart_proxies(sim);
     sim_advance(sim, sim->now + 200 * SIM_MS);
     /* With consensus, the grace period must outlast the retention of operations. */
     if ((!is_crdt || use_timeline(sim)) && delete_by_prefix(sim) && swarm.mesh &&

@@ -55,6 +55,7 @@ struct sim_swarm sim_shops_draw(uint64_t seed, bool has_all)
     s.grows = (s.features >> SIM_GROWTH & 1) != 0;
     s.spares = s.move ? (uint32_t)sim_between(&rng, 1, 2) : 0;
     s.nodes = SIM_WIDE_N + s.spares;
+    s.group_depth *= 2; /* The items that are deleted together are then one group. */
     s.n = 3;
     s.rs = s.ws = 2;
     s.zones = s.trips_us[0] != 0 ? SIM_PLACES : 0;

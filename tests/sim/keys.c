@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "api/base/key_group.h"
 #include "sim.h"
 
 #define DIGITS 6u
@@ -10,9 +11,28 @@ const char *const sim_key_names[SIM_KEYS_MAX] = {"apple", "banana/1", "c",   "\x
 
 static const uint32_t namespace_ids[SIM_KEYS_MAX] = {1, 1, 1, 1, 1, 1, 2};
 
+/* With key groups, most keys share one, and one has none. */
+static const char *const grouped_names[SIM_KEYS_MAX] = {
+    "g/apple", "g/banana/1", "gc/", "g/\xc3\xa9t\xc3\xa9", "g/hits", "coins", "gold"};
+
+bool sim_has_key_groups(uint64_t seed)
+{
+    struct sim_rng rng;
+
+    sim_rng_seed(&rng, seed ^ 0xb7ec8800);
+    return sim_chance(&rng, 125);
+}
+
+struct quo_slice sim_prefix_of_group(struct quo_slice key)
+{
+    const size_t len = quo_key_group(sim_world->swarm.group_depth, key).len;
+
+    return quo_slice(key.data, len < key.len ? len + 1 : 0);
+}
+
 struct quo_slice sim_key(uint32_t key)
 {
-    return quo_slice_of(sim_key_names[key]);
+    return quo_slice_of((sim_world->swarm.group_depth > 0 ? grouped_names : sim_key_names)[key]);
 }
 
 uint32_t sim_key_namespace(uint32_t key)

@@ -3,6 +3,7 @@
  * most mistakes of a single node. In half of these seeds most listings prove their keys, and some
  * descend or are unsorted. Each key in the range of a page at level strong or all, shown or not,
  * joins the history as a strong read. So does each key that a default listing of kind cas shows.
+ * Every seed with key groups lists, mostly within one group.
  *
  * After repair, listings and pages of changes must succeed in every seed. */
 #include "proxy/change_feed/changes.h"
@@ -24,7 +25,7 @@ static enum manner manner_of(uint64_t seed)
     struct sim_rng rng;
 
     sim_rng_seed(&rng, seed ^ 0x6c697374);
-    if (sim_below(&rng, 6) != 0)
+    if (sim_below(&rng, 6) != 0 && !sim_has_key_groups(seed))
         return NEVER_LISTS;
     return sim_chance(&rng, 500) ? LISTS_STRONGLY : LISTS_WEAKLY;
 }
@@ -110,7 +111,9 @@ void sim_listing_allow_reads(const struct sim_process *proxy,
                              const struct quo_list_request *request)
 {
     const bool is_strong = request->consistency.strong;
-    const uint32_t count = request->consistency.proves_keys      ? SIM_KEYS_MAX
+    const bool proves =
+        request->consistency.proves_keys || !quo_version_is_none(request->consistency.snapshot);
+    const uint32_t count = proves                                ? SIM_KEYS_MAX
                            : request->ns->kind == QUO_KIND_MIXED ? SIM_KEYS_USER
                                                                  : 0;
     const uint32_t ms =
@@ -144,6 +147,8 @@ void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op)
         request.after = sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER));
     else if (sim_chance(&rng, 300))
         request.prefix = quo_slice(sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER)).data, 1);
+    if (ns->group_depth > 0 && sim_chance(&rng, 700))
+        request.prefix = sim_prefix_of_group(request.after.len > 0 ? request.after : sim_key(0));
     request.is_descending = manner == LISTS_STRONGLY && sim_chance(&rng, 500);
     if (manner == LISTS_STRONGLY && sim_chance(&rng, ns->kind == QUO_KIND_CAS ? 500 : 800))
         ask = quo_ask_of_level(sim_chance(&rng, 300) ? QUO_LEVEL_ALL : QUO_LEVEL_STRONG,

@@ -51,6 +51,7 @@ enum {
     KEY_RARE,
     KEY_FOLLOWERS,
     KEY_GROWTH,
+    KEY_GROUPS,
     KEY_ACCOUNTS,
     KEY_LISTINGS,
     KEY_HASHES,
@@ -64,6 +65,7 @@ enum {
 struct options {
     uint64_t seed, schedule, seeds, seconds;
     enum quo_kind kind; /* or KIND_OF_SEED */
+    bool groups_only;
     bool trace, rare, hashes, clients_only, followers_only, growth_only, accounts_only, audit_only;
     bool listings_only;
     bool unsafe_disk, unsafe_amnesia;
@@ -228,6 +230,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_FOLLOWERS:
         options.followers_only = true;
         return 0;
+    case KEY_GROUPS:
+        options.groups_only = true;
+        return 0;
     case KEY_GROWTH:
         options.growth_only = true;
         return 0;
@@ -271,6 +276,7 @@ static const struct argp_option known[] = {
     {"accounts", KEY_ACCOUNTS, NULL, 0, "skip the seeds in which nobody moves money", 0},
     {"listings", KEY_LISTINGS, NULL, 0, "skip the seeds without strong listings", 0},
     {"followers", KEY_FOLLOWERS, NULL, 0, "skip the seeds in which nobody follows changes", 0},
+    {"groups", KEY_GROUPS, NULL, 0, "skip the seeds without key groups", 0},
     {"growth", KEY_GROWTH, NULL, 0, "skip the seeds in which no namespace grows", 0},
     {"hashes", KEY_HASHES, NULL, 0, "print the hash of every seed", 0},
     {"trace", KEY_TRACE, NULL, 0, "print what happens", 0},
@@ -298,6 +304,8 @@ static void run_seeds(void)
         if (options.followers_only && sim_swarm_draw(seed, options.kind).follow_us == 0)
             continue;
         if (options.listings_only && !sim_lists_strongly(seed))
+            continue;
+        if (options.groups_only && !sim_has_key_groups(seed))
             continue;
         if (options.growth_only && !sim_swarm_draw(seed, options.kind).grows)
             continue;

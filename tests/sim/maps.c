@@ -28,6 +28,7 @@ static void make_namespace(struct quo_namespace *ns, uint32_t id, const char *na
                                  .n = s->n,
                                  .rs = s->rs,
                                  .ws = s->ws,
+                                 .group_depth = s->group_depth,
                                  .read_level = QUO_LEVEL_STRONG,
                                  .write_level = QUO_LEVEL_STRONG,
                                  .timeout_ms = 1000,

@@ -106,6 +106,13 @@ static bool is_confirmed(const struct sim *sim, struct quo_version tag)
     return false;
 }
 
+/* Whether this is a transfer that began before the snapshot was taken, and was never refused. */
+static bool may_be_shown(const struct sim_view *view, const struct sim_transfer *op)
+{
+    return op->deed == SIM_TRANSFER && op->of == op->id && op->call < view->ret &&
+           (op->is_done || !op->is_decided || view->lacks_write_quorum);
+}
+
 /* Beyond the transfers up to the ETag an account may show one more, which was under way. */
 static bool is_explained(const struct sim *sim, const struct sim_view *view, uint32_t account,
                          struct quo_version upto)
@@ -114,40 +121,17 @@ static bool is_explained(const struct sim *sim, const struct sim_view *view, uin
 
     for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
          op++) {
-        for (uint32_t k = 0; k < op->count && op->deed == SIM_TRANSFER; k++) {
+        for (uint32_t k = 0; k < op->count && may_be_shown(view, op); k++) {
             const bool is_in = op->is_done && quo_version_compare(op->statement.tags[k], upto) <= 0;
-            if (op->accounts[k] == account && !is_in && op->call < view->ret &&
-                sim_transfer_by(op, k) == more)
+            if (op->accounts[k] == account && !is_in && sim_transfer_by(op, k) == more)
                 return true;
         }
     }
     return more == 0;
 }
 
-/* Up to which ETag the account has its transfers. That is its own, unless it shows a write that
- * fails later: one that this write has overtaken may then take effect after all. */
-static struct quo_version tag_shown(const struct sim *sim, const struct sim_view *view,
-                                    uint32_t account)
-{
-    const struct quo_version own = view->looks[account].changed;
-
-    if (is_explained(sim, view, account, own) || is_confirmed(sim, own))
-        return own;
-    for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
-         op++) {
-        for (uint32_t k = 0; k < op->count && op->is_done && op->ret > view->ret; k++) {
-            const struct quo_version below = {op->statement.tags[k].hlc,
-                                              op->statement.tags[k].node - 1};
-            if (op->accounts[k] == account && quo_version_compare(below, own) < 0 &&
-                is_explained(sim, view, account, below))
-                return below;
-        }
-    }
-    return own;
-}
-
-/* Whether the account shows several transfers that were decided together, and may have failed
- * later. No answer has its ETag, and beyond the transfers that were completed it has some of those
+/* Whether the account shows several transfers that were decided together.
+ * No answer has its ETag, and beyond the transfers that were completed it has some of those
  * that were not. A convoy can do that to any of its keys. */
 static bool shows_open_transfers(const struct sim *sim, const struct sim_view *view,
                                  uint32_t account, uint64_t moment)
@@ -166,7 +150,7 @@ static bool shows_open_transfers(const struct sim *sim, const struct sim_view *v
             by += op->accounts[k] == account ? sim_transfer_by(op, k) : 0;
         if (op->is_decided && op->ret < moment) {
             more -= op->is_done ? by : 0;
-        } else if (by != 0 && op->call < view->ret) {
+        } else if (by != 0 && may_be_shown(view, op)) {
             decisions++;
             memcpy(before, is_sum, sizeof before);
             for (int64_t sum = QUO_MAX(by, 0); sum < 2 * ZERO + QUO_MIN(by, 0); sum++)
@@ -180,7 +164,7 @@ static bool shows_open_transfers(const struct sim *sim, const struct sim_view *v
 static uint64_t judge_account(struct sim *sim, const struct sim_view *view, uint32_t account,
                               uint64_t moment)
 {
-    const struct quo_version upto = tag_shown(sim, view, account);
+    const struct quo_version upto = view->looks[account].changed;
     const int64_t more = view->looks[account].value - sim_account_sum(sim, account, upto);
     const struct sim_transfer *missed = NULL;
     uint32_t lacking = 0;
@@ -205,7 +189,7 @@ static uint64_t judge_account(struct sim *sim, const struct sim_view *view, uint
     if (missed != NULL)
         accuse_snapshot(sim, view, "lacks transfer", missed->id);
     else
-        accuse_snapshot(sim, view, "shows what was not yet begun, in account", account);
+        accuse_snapshot(sim, view, "shows what was refused or not yet begun, in account", account);
     return 0;
 }
 
@@ -219,6 +203,9 @@ static uint64_t judge_key(struct sim *sim, const struct sim_view *view, uint32_t
     if (last > view->ret)
         accuse_snapshot(sim, view, "shows what was not yet begun, operation",
                         (uint64_t)look->value);
+    if (look->value > 0 && !view->lacks_write_quorum &&
+        !quo_history_may_change(&sim->ops[look->value - 1].seen))
+        accuse_snapshot(sim, view, "shows what was refused, operation", (uint64_t)look->value);
     for (uint32_t i = 0; i < sim->op_count && (look->value > 0 || sim->swarm.grace_ms == 0); i++) {
         const struct quo_history_op *op = &sim->ops[i].seen;
         if (sim_op_is_first(&sim->ops[i]) && op->key == key && op->level == QUO_LEVEL_STRONG &&

@@ -205,8 +205,7 @@ static bool are_regions_fit(struct sim *sim, const struct quo_entry *entry)
            s->rs == 2 && s->ws == 2;
 }
 
-/* Whether nothing but the fault can keep a contended write from succeeding within its timeout. */
-static bool is_fit(const struct sim *sim, const struct quo_entry *entry)
+bool sim_progress_is_fit(const struct sim *sim, const struct quo_entry *entry)
 {
     const struct sim_swarm *s = &sim->swarm;
 
@@ -242,7 +241,7 @@ void sim_progress_demand(struct sim *sim)
     sim_rng_seed(&crowd.rng, sim->seed ^ 0x70726f67);
     crowd.key = s->counters > 0 ? SIM_KEY_COUNTER : 0;
     const struct quo_entry *entry = sim_map_entry(sim, sim_key_partition(sim, crowd.key));
-    if (sim_failed(sim) || !is_fit(sim, entry))
+    if (sim_failed(sim) || !sim_progress_is_fit(sim, entry))
         return;
     if (are_regions_fit(sim, entry))
         write_from_all_places(&crowd);

@@ -202,6 +202,7 @@ static void reset(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     sim->now = 1;
     sim->stamp = sim->skipped_ms = sim->forward_failed_at = 0;
     sim->clock_lead_ms = sim->ballot_lead_ms = 0;
+    sim->distant.way_us = 0;
     sim->heap.count = 0;
     sim->trace_hash = seed;
     sim->held = NULL;
@@ -350,6 +351,7 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
     sim_losses_play(sim);
     sim_deferred_play(sim);
     sim_sequences_play(sim);
+    sim_posts_play(sim);
     if (swarm.reuses_name)
         sim_namespaces_play(sim);
     sim_end(sim);

@@ -573,6 +573,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_crowd(seed, &s);
     draw_overload(seed, &s);
     draw_followers(seed, &s);
+    s.group_depth = sim_has_key_groups(seed);
     /* Followers know only one timeline. */
     s.merges_timelines = s.collection_ops > 0 && s.follow_us == 0 && seed % 4 == 0;
     return s;
@@ -596,6 +597,7 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
     for (uint32_t kind = 0; kind < SIM_FAULT_KINDS; kind++)
         if (s->fault_gap_us > 0 && s->weight_fault[kind] > 0)
             fprintf(out, " %s", sim_fault_names[kind]);
+    fprintf(out, "%s", s->group_depth > 0 ? ", keys are grouped" : "");
     fprintf(out, "%s", s->is_overloaded ? ", nodes are overloaded" : "");
     fprintf(out, "%s", s->seats ? ", proxies reach each other" : "");
     fprintf(out, "%s", s->loops > 1 ? ", with two loops each" : "");

@@ -37,7 +37,7 @@ const char *sim_zone_of_proxy(const struct sim *sim, uint32_t proxy)
 uint64_t sim_zone_way_us(const struct sim *sim, uint32_t from, uint32_t to)
 {
     if (sim->swarm.trips_us[0] == 0 || place_of(sim, from) == place_of(sim, to))
-        return 0;
+        return sim_distances_way_us(sim, from, to);
     return sim->swarm.trips_us[place_of(sim, from) + place_of(sim, to) - 1] / 2;
 }
 

@@ -26,6 +26,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
@@ -75,6 +76,17 @@ _Static_assert(sizeof(struct page) <= FILE_SIZE, "with_clock makes a file of thi
 
 static struct page *page;
 static _Thread_local struct turn *own_turn;
+
+/* glibc 2.28 and 2.29 lack these two, so no program there calls them. */
+#if !__GLIBC_PREREQ(2, 30)
+int pthread_cond_clockwait(pthread_cond_t *, pthread_mutex_t *, clockid_t, const struct timespec *);
+int sem_clockwait(sem_t *, clockid_t, const struct timespec *);
+#endif
+#if __GLIBC_PREREQ(2, 31)
+typedef void time_zone;
+#else
+typedef struct timezone time_zone;
+#endif
 
 /* The C library's own functions, by their usual names. */
 #define REAL(name) real_##name
@@ -211,7 +223,7 @@ static struct turn *claim_turn(void)
         char text[8];
         if (owner != 0 && read_of_thread(turn, "stat", text, sizeof text))
             continue;
-        if (atomic_compare_exchange_strong(&turn->thread, &owner, gettid())) {
+        if (atomic_compare_exchange_strong(&turn->thread, &owner, (pid_t)syscall(SYS_gettid))) {
             turn->process = getpid();
             return turn;
         }
@@ -288,7 +300,7 @@ int clock_gettime(clockid_t clock, struct timespec *ret_time)
     return 0;
 }
 
-int gettimeofday(struct timeval *restrict ret_time, void *restrict zone)
+int gettimeofday(struct timeval *restrict ret_time, time_zone *restrict zone)
 {
     (void)zone;
     struct timespec time = timespec_of(now(CLOCK_REALTIME));
@@ -360,7 +372,8 @@ int sem_clockwait(sem_t *restrict semaphore, clockid_t clock,
     int status;
     do {
         struct timespec later = in_kernel(deadline);
-        status = REAL(sem_clockwait)(semaphore, clock, &later);
+        status = clock == CLOCK_REALTIME ? REAL(sem_timedwait)(semaphore, &later)
+                                         : REAL(sem_clockwait)(semaphore, clock, &later);
     } while (status != 0 && errno == ETIMEDOUT && is_too_early(clock, begin_ns, deadline));
     return status;
 }

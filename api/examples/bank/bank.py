@@ -4,12 +4,15 @@ at a time empties. Any number of these programs may run at once, and die at any 
 
 Its keys, all in one namespace of kind cas:
 
-    account/NAME           the balance, a counter
-    payment/PAYMENT        the marker, which exists exactly if the money has moved
-    entry/NAME/...         a line of the account's statement, named by its time and payment
-    outbox/PAYMENT         a message that still has to be delivered
-    lock/outbox            the lock of the worker that delivers them, with lock/outbox.fence
-    delivered              how many were, a counter
+    ledger/NAME                the balance, a counter
+    ledger/NAME/TIME/PAYMENT   an entry, which is a line of the account's statement
+    booked/PAYMENT             the marker, which exists exactly if the money has moved
+    unsent/PAYMENT             a message in the outbox
+    lock/sender                the lock of the worker that delivers them, with lock/sender.fence
+    sent                       how many it has delivered, a counter
+
+With a group depth of 2, an account and its entries are on the same replicas, and a statement asks
+only those. Any other depth gives the same answers.
 
 Money comes from the account "vault", the only one that may be below zero. So all balances always
 add up to zero.
@@ -17,22 +20,34 @@ add up to zero.
 import argparse
 import collections
 import contextlib
+import datetime
+import itertools
 import json
 import os
 import re
 import sys
 import time
 import uuid
-from typing import Any, Callable, Dict, List, Tuple, TypeVar
+from typing import Any, Callable, Dict, List, NamedTuple, Optional, TypeVar
 
 from quorate import ConditionFailed, Line, Lock, NotFound, Quorate, QuorateError, Value
 
 NAMESPACE, VAULT = "bank", "vault"
-# The bank of release 0.8.0 named its entries entry/NAME/PAYMENT. Later ones begin with the last
-# character of Unicode, so that they sort behind those.
-LATER = "\U0010ffff"
 STATEMENT_LINES = 20
 T = TypeVar("T")
+
+
+class Entry(NamedTuple):
+    time: str  # This is in UTC, such as 2027-01-31T12:00:00.000000.
+    payment: str
+    amount: int  # This is negative if the account has paid.
+
+
+class Statement(NamedTuple):
+    """The entries are in the order of their times. `balances` has one more item: the balance before
+    the first entry, and then the one after each."""
+    entries: List[Entry]
+    balances: List[int]
 
 
 class Refused(Exception):
@@ -60,9 +75,14 @@ def check_name(name: str) -> str:
     return name
 
 
-def share(name: str, entry: Value) -> int:
-    """Returns what a payment adds to this account."""
-    return int(entry.json()["amount"]) * (1 if entry.json()["payee"] == name else -1)
+def account_key(name: str) -> str:
+    return f"ledger/{check_name(name)}"
+
+
+def read_entry(key: str, value: Value) -> Entry:
+    _, name, moment, payment = key.split("/")
+    record = value.json()
+    return Entry(moment, payment, record["amount"] * (1 if record["payee"] == name else -1))
 
 
 class Bank:
@@ -71,80 +91,121 @@ class Bank:
 
     def open(self, name: str) -> None:
         """Does nothing if the account exists."""
-        insist(lambda: self.q.add(NAMESPACE, f"account/{check_name(name)}", 0))
+        insist(lambda: self.q.add(NAMESPACE, account_key(name), 0))
 
     def pay(self, payment: str, payer: str, payee: str, amount: int) -> int:
         """Returns the payer's balance. `payment` names it: call this again with the same arguments,
         after a crash or a restore, and the money moves once."""
-        if amount <= 0 or check_name(payer) == check_name(payee):
+        if amount <= 0 or payer == payee:
             raise Refused("a payment needs a positive amount and two different accounts")
         record = json.dumps({"payment": check_name(payment), "payer": payer, "payee": payee,
                              "amount": amount})
-        # In the bank of release 0.8.0, the payer's entry was the marker.
-        markers = [Line.put(NAMESPACE, f"payment/{payment}", record, only_new=True),
-                   Line.check(NAMESPACE, f"entry/{payer}/{payment}", only_new=True)]
-        entry = f"{LATER}{time.time_ns():020}/{payment}"
-        # Without if_match, a mistyped account would be created.
-        lines = [Line.add(NAMESPACE, f"account/{payer}", -amount, if_match="*",
-                          min=None if payer == VAULT else 0),
-                 Line.add(NAMESPACE, f"account/{payee}", amount, if_match="*"), *markers,
-                 *(Line.put(NAMESPACE, key, record) for key in (
-                     f"entry/{payer}/{entry}", f"entry/{payee}/{entry}", f"outbox/{payment}"))]
-        # The key names only these attempts. An older one would be replayed even after a restore has
-        # undone the payment.
-        attempts = uuid.uuid4().hex
-        try:
-            return insist(lambda: self.q.transaction(lines, idempotency_key=attempts))[0]
-        except ConditionFailed as error:
-            line = error.failed_line
-            if error.slug == "counter-bound":
-                raise Refused(f"{payer} has {error.value}, less than {amount}") from None
-            if line not in markers:
-                raise Refused(f"{line.key.split('/')[1]} has no account") from None
-        if insist(lambda: self.q.get(NAMESPACE, line.key)).text != record:
+        keys = [f"booked/{payment}", account_key(payer), account_key(payee)]
+
+        def book() -> int:
+            now = datetime.datetime.now(datetime.timezone.utc)
+            entry = f"{now:%Y-%m-%dT%H:%M:%S.%f}/{payment}"
+            # Without if_match, a mistyped account would be created.
+            lines = [Line.put(NAMESPACE, keys[0], record, only_new=True),
+                     Line.add(NAMESPACE, keys[1], -amount, if_match="*",
+                              min=None if payer == VAULT else 0),
+                     Line.add(NAMESPACE, keys[2], amount, if_match="*"),
+                     *(Line.put(NAMESPACE, key, record) for key in (
+                         f"{keys[1]}/{entry}", f"{keys[2]}/{entry}", f"unsent/{payment}"))]
+            # The key names only these attempts. An older one would be replayed even after a restore
+            # has undone the payment.
+            attempts = uuid.uuid4().hex
+            return insist(lambda: self.q.transaction(lines, idempotency_key=attempts))[1]
+
+        # A refused transaction leaves a delete in the place of each entry, which statements have to
+        # read for a day. So a cheap look comes first. Only the transaction can accept the payment,
+        # and only a strong look, which is final and of one moment, can refuse it.
+        level = "quorum"
+        while True:
+            marker, paying, paid = insist(lambda: self.q.get_many(NAMESPACE, keys, level=level))
+            if not marker and paying and paid and (payer == VAULT or paying.json() >= amount):
+                try:
+                    return book()
+                except ConditionFailed as error:
+                    # Unless a balance would outgrow 64 bits, another payment has come in between.
+                    if error.slug == "counter-bound" and (payer == VAULT or error.line != 2):
+                        raise Refused(f"{amount} is more than the accounts can take") from None
+            elif level == "strong":
+                break
+            level = "strong"
+        if marker and marker.text != record:
             raise Refused(f"there already is a payment {payment}, with other accounts or amounts")
-        return self.balance(payer)
+        if not (paying and paid):
+            raise Refused(f"{payee if paying else payer} has no account")
+        if not marker:
+            raise Refused(f"{payer} has {paying.text}, less than {amount}")
+        return int(paying.text)
 
-    def latest(self, name: str, limit: int = STATEMENT_LINES) -> List[Tuple[str, int]]:
-        """Returns an account's last payments with their amounts, the newest first. A read below
-        level strong could show a payment that is still being decided, and is refused in the end."""
-        return insist(lambda: [
-            (entry.json()["payment"], share(name, entry)) for _, entry in self.q.items(
-                NAMESPACE, f"entry/{check_name(name)}/", level="strong", order="key-desc",
-                limit=limit)])
+    def latest(self, name: str, limit: Optional[int] = STATEMENT_LINES, after: str = "",
+               before: str = "", snapshot: Optional[str] = None) -> List[Entry]:
+        """Returns an account's last entries between two times, the newest first. Below level
+        strong, a listing could show a payment that is refused in the end."""
+        prefix = f"{account_key(name)}/"
+        return [read_entry(*item) for item in self.q.items(
+            NAMESPACE, prefix, after=after and prefix + after, before=before and prefix + before,
+            order="key-desc", limit=limit, level=None if snapshot else "strong", snapshot=snapshot)]
 
-    def balance(self, name: str) -> int:
-        try:
-            return int(insist(lambda: self.q.get(NAMESPACE, f"account/{name}")).text)
-        except NotFound:
-            raise Refused(f"{name} has no account") from None
+    def statement(self, name: str, first: Optional[datetime.date] = None,
+                  last: Optional[datetime.date] = None, limit: Optional[int] = None) -> Statement:
+        """Returns the entries from the first day to the last, or only the latest `limit` of them.
+        Balances are not stored, but counted back from today's, so this reads later entries too."""
+        if first and last and first > last:
+            raise Refused(f"the first day, {first}, is later than the last, {last}")
+        start, end = f"{first or ''}", f"{last}~" if last else ""  # ~ sorts above the day's times
 
-    def statement(self, name: str, limit: int = STATEMENT_LINES) \
-            -> Tuple[List[Tuple[str, int]], int]:
-        """Returns the latest payments and the balance, which may already include a later one."""
-        return self.latest(name, limit), self.balance(name)
+        def read(snapshot: Optional[str] = None) -> Optional[Statement]:
+            """Returns None if a payment has come in between."""
+            try:
+                balance = self.q.get(NAMESPACE, account_key(name), snapshot=snapshot,
+                                     level=None if snapshot else "strong")
+            except NotFound:
+                raise Refused(f"{name} has no account") from None
+            later = self.latest(name, None, after=end, snapshot=snapshot) if end else []
+            entries = self.latest(name, limit, start, end, snapshot)[::-1]
+            if not snapshot and \
+                    self.q.get(NAMESPACE, account_key(name), level="strong").etag != balance.etag:
+                return None
+            opening = balance.json() - sum(entry.amount for entry in entries + later)
+            return Statement(entries, list(itertools.accumulate(
+                (entry.amount for entry in entries), initial=opening)))
 
-    def audit(self) -> List[str]:
-        """Returns the errors in the books. Payments continue meanwhile. If a node of the snapshot
-        fails, everything is read again from another one."""
-        def read(snapshot: str) -> List[str]:
-            balances = {key.split("/")[1]: value.json()
-                        for key, value in self.q.items(NAMESPACE, "account/", snapshot=snapshot)}
-            sums: Dict[str, int] = collections.defaultdict(int)
-            for key, entry in self.q.items(NAMESPACE, "entry/", snapshot=snapshot):
-                sums[key.split("/")[1]] += share(key.split("/")[1], entry)
-            total = sum(balances.values())
-            return [f"{name} has {balance}, and its entries make {sums[name]}"
-                    for name, balance in balances.items() if balance != sums[name]] + \
-                ([f"the balances add up to {total}"] if total else [])
+        # A snapshot briefly pauses all writes, so it is only for an account that is never quiet.
+        found = insist(read) or insist(read) or self.in_snapshot(read)
+        assert found
+        return found
 
-        def attempt() -> List[str]:
+    def in_snapshot(self, read: Callable[[str], T]) -> T:
+        """Payments continue meanwhile. If a node of the snapshot fails, everything is read again
+        from another one."""
+        def attempt() -> T:
             snapshot = self.q.take_snapshot()
             try:
                 return read(snapshot)
             finally:
                 self.q.end_snapshot(snapshot)
         return insist(attempt)
+
+    def audit(self) -> List[str]:
+        """Returns the errors in the books."""
+        def read(snapshot: str) -> List[str]:
+            balances: Dict[str, int] = {}
+            sums: Dict[str, int] = collections.defaultdict(int)
+            for key, value in self.q.items(NAMESPACE, "ledger/", snapshot=snapshot):
+                name = key.split("/")[1]
+                if key == account_key(name):
+                    balances[name] = value.json()
+                else:
+                    sums[name] += read_entry(key, value).amount
+            total = sum(balances.values())
+            return [f"{name} has {balance}, and its entries make {sums[name]}"
+                    for name, balance in balances.items() if balance != sums[name]] + \
+                ([f"the balances add up to {total}"] if total else [])
+        return self.in_snapshot(read)
 
     def work(self, deliver: Callable[[Any, str], object], lock_seconds: float = 10) -> None:
         """Empties the outbox for ever. `deliver` gets each payment at least once, with the fencing
@@ -155,11 +216,11 @@ class Bank:
             with contextlib.suppress(NotFound):  # an earlier attempt has delivered it
                 deliver(self.q.get(NAMESPACE, key).json(), lock.token)
                 lock.transaction([Line.delete(NAMESPACE, key, if_match="*"),
-                                  Line.add(NAMESPACE, "delivered")])
+                                  Line.add(NAMESPACE, "sent")])
 
         def lead() -> None:
-            with self.q.lock(NAMESPACE, "lock/outbox", ttl=lock_seconds) as lock:
-                for key, value in self.q.follow_prefix(NAMESPACE, "outbox/"):
+            with self.q.lock(NAMESPACE, "lock/sender", ttl=lock_seconds) as lock:
+                for key, value in self.q.follow_prefix(NAMESPACE, "unsent/"):
                     if lock.lost.is_set():
                         return
                     if value is not None:
@@ -168,6 +229,17 @@ class Bank:
         while True:
             with contextlib.suppress(ConditionFailed):  # the lock or the message is gone
                 insist(lead)
+
+
+def day(text: str) -> datetime.date:
+    return datetime.date.fromisoformat(text)
+
+
+def show(statement: Statement) -> None:
+    print(f"{statement.balances[0]:39} opening balance")
+    for entry, balance in zip(statement.entries, statement.balances[1:]):
+        print(f"{entry.time[:19].replace('T', ' ')} {entry.amount:+9} {balance:9} {entry.payment}")
+    print(f"{statement.balances[-1]:39} balance")
 
 
 def main() -> int:
@@ -179,9 +251,13 @@ def main() -> int:
     pay.add_argument("payee")
     pay.add_argument("amount", type=int)
     pay.add_argument("--payment", default=uuid.uuid4().hex, help="its name, to repeat it safely")
-    statement = commands.add_parser("statement", help="show an account's latest payments")
+    statement = commands.add_parser("statement", help="show an account's payments and balances")
     statement.add_argument("name")
-    statement.add_argument("--limit", type=int, default=STATEMENT_LINES, help="how many")
+    for option, which in ("--from", "first"), ("--to", "last"):
+        statement.add_argument(option, dest=which, type=day, metavar="YYYY-MM-DD",
+                               help=f"the {which} day, in UTC")
+    statement.add_argument("--limit", type=int, help="only so many of the latest payments "
+                           f"({STATEMENT_LINES} without --from, else all)")
     commands.add_parser("audit", help="check all books")
     commands.add_parser("work", help="print the messages in the outbox, for ever").add_argument(
         "--lock-seconds", type=float, default=10, help="until another worker takes over")
@@ -198,8 +274,9 @@ def main() -> int:
             raise
         print(f"{args.payer} has {balance}")
     elif args.command == "statement":
-        entries, balance = bank.statement(args.name, args.limit)
-        print(*(f"{by:+8} {payment}" for payment, by in entries), f"{balance:8} balance", sep="\n")
+        is_cut = args.limit is None and not args.first
+        show(bank.statement(args.name, args.first, args.last,
+                            STATEMENT_LINES if is_cut else args.limit))
     elif args.command == "audit":
         faults = bank.audit()
         print("\n".join(faults) or "the books are right")

@@ -33,9 +33,21 @@ export class Feed {
     // A post must survive the loss of a node. Its notifications need not, and are soon stale.
     async post(user, text) {
         const id = await this.q.append(this.ns, `posts/${user}`, text, { level: 'quorum' });
-        await this.q.post(this.ns, `news/${user}`, user, this.#newsOfFollowers(user),
-            { level: 'quorum;else=eventual', ttl: '1m' });
+        await this.notify(user,
+            await this.q.append(this.ns, `news/${user}`, user, { level: 'quorum', ttl: '1m' }));
         return id;
+    }
+
+    /* Copies a notification to the user's followers. It is named by its id, so a queue of jobs could
+     * repeat this however late: nobody is told twice, or of a notification that has expired. */
+    async notify(user, entryId) {
+        try {
+            await this.q.post(this.ns, `news/${user}`, user, this.#newsOfFollowers(user),
+                { entryId, level: 'quorum;else=eventual' });
+        } catch (error) {
+            if (!['key-not-found', 'entry-too-old'].includes(error.slug))
+                throw error;
+        }
     }
 
     // The names are read while the copies are written, so there can be any number of followers.

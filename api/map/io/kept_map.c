@@ -85,6 +85,9 @@ static bool would_undo_command(const struct quo_map *kept, const struct quo_map 
     if (ns != NULL)
         snprintf(why, why_size, "namespaces: the file would undo what a command did to %s; %s",
                  ns->name, remedy);
+    else if (!quo_closings_equal(&kept->closings, &file->closings) &&
+             quo_closings_find_epoch(&file->closings) <= quo_closings_find_epoch(&kept->closings))
+        snprintf(why, why_size, QUO_CLOSINGS_DIFFER_TEXT);
     else if (kept->epoch == file->epoch && quo_map_cluster_namespace(kept) != NULL &&
              !quo_program_are_maps_equal(kept, file))
         snprintf(why, why_size, "epoch: the cluster has another map of this epoch; %s", remedy);

@@ -60,6 +60,11 @@ static size_t write_json_path(const struct parser *p, char *out, size_t size)
     case QUO_PLACE_WANTED:
         len = snprintf(out, size, "wanted[%" PRIu32 "]: ", p->found->wanted);
         break;
+    case QUO_PLACE_CLOSINGS:
+    case QUO_PLACE_CLOSING:
+        len =
+            snprintf(out, size, "closings[%" PRIu32 "]%s%s: ", p->map->closings.count, dot, member);
+        break;
     case QUO_PLACE_REMOVED:
     case QUO_PLACE_REMOVED_NODE:
         len = snprintf(out, size, "removed[%" PRIu32 "]%s%s: ", p->map->removed_count, dot, member);
@@ -104,6 +109,8 @@ static void *field_for_current_member(struct parser *p)
         base = (uint8_t *)&p->map->namespaces[p->map->namespace_count];
     else if (p->place == QUO_PLACE_REMOVED_NODE)
         base = (uint8_t *)&p->map->removed[p->map->removed_count];
+    else if (p->place == QUO_PLACE_CLOSING)
+        base = (uint8_t *)&p->map->closings.list[p->map->closings.count];
     return base + p->field->offset;
 }
 
@@ -282,6 +289,11 @@ static int on_object_start(void *context)
             return fail_parse(p, "there must be at most %u removed nodes", QUO_REMOVED_MAX);
         p->place = QUO_PLACE_REMOVED_NODE;
         break;
+    case QUO_PLACE_CLOSINGS:
+        if (p->map->closings.count == QUO_CLOSINGS_MAX)
+            return fail_parse(p, "there must be at most %u closings", QUO_CLOSINGS_MAX);
+        p->place = QUO_PLACE_CLOSING;
+        break;
     case QUO_PLACE_ROOT:
         if (p->field == NULL || p->field->type != QUO_TAKES_OBJECT)
             return refuse_value(p);
@@ -294,6 +306,7 @@ static int on_object_start(void *context)
     case QUO_PLACE_PLAN:
     case QUO_PLACE_WANTED:
     case QUO_PLACE_REMOVED_NODE:
+    case QUO_PLACE_CLOSING:
         return refuse_value(p);
     }
     p->seen = 0;
@@ -343,6 +356,9 @@ static int on_object_end(void *context)
     } else if (p->place == QUO_PLACE_REMOVED_NODE) {
         p->map->removed_count++;
         p->place = QUO_PLACE_REMOVED;
+    } else if (p->place == QUO_PLACE_CLOSING) {
+        p->map->closings.count++;
+        p->place = QUO_PLACE_CLOSINGS;
     } else if (p->place == QUO_PLACE_PLAN) {
         p->place = QUO_PLACE_ROOT;
     }

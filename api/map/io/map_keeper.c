@@ -1,6 +1,7 @@
 /* Checks the maps that a running process is offered, and switches to those that it may follow. */
-#include "quorate/map_keeper.h"
+#include "api/map/io/map_keeper.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define XXH_INLINE_ALL
@@ -10,6 +11,23 @@
 #include "api/runtime/address_hints.h"
 #include "api/runtime/read_file.h"
 #include "quorate/map_file.h"
+
+/* A file must not bring a map that a running peer cannot read. A map from a peer is in force
+ * already, so refusing it would only leave this process behind. */
+static const char *object_for_older_peers(const struct quo_map_keeper_options *options,
+                                          const struct quo_map *newer, char *out, size_t size)
+{
+    const struct quo_map_need need = quo_map_find_need(newer);
+
+    if (need.protocol <= quo_map_find_need(options->map).protocol ||
+        need.protocol <= options->oldest_peer())
+        return NULL;
+    snprintf(out, size,
+             "a proxy or node of an older release is connected, which cannot read a map with %s; "
+             "upgrade all of them first",
+             need.member);
+    return out;
+}
 
 static void adopt_map_if_valid(void *context, struct quo_map_snapshot *newer, const char *from,
                                bool in_force)
@@ -22,6 +40,8 @@ static void adopt_map_if_valid(void *context, struct quo_map_snapshot *newer, co
     if (options->object != NULL)
         offer.objection =
             options->object(options->context, &newer->map, objection, sizeof objection);
+    if (offer.objection == NULL && from == options->path)
+        offer.objection = object_for_older_peers(options, &newer->map, objection, sizeof objection);
     if (!quo_program_may_adopt_map(options->map, *options->newest, &offer))
         return;
     const uint32_t epoch = options->map->epoch, plan = options->map->plan.id;

@@ -43,6 +43,10 @@ static void clear_map(struct quo_map *map)
     memset(map->proxies, 0, map->proxy_count * sizeof *map->proxies);
     memset(map->namespaces, 0, map->namespace_count * sizeof *map->namespaces);
     memset(map->removed, 0, map->removed_count * sizeof *map->removed);
+    /* A text that was refused may have filled a part of one more. */
+    memset(map->closings.list, 0,
+           QUO_MIN(map->closings.count + 1, QUO_CLOSINGS_MAX) * sizeof *map->closings.list);
+    map->closings.count = 0;
     memset(map->entries, 0, map->partition_count * sizeof *map->entries);
     if (map->plan.id != 0)
         memset(map->wanted, 0, map->partition_count * sizeof *map->wanted);

@@ -84,6 +84,25 @@ static void write_removed_nodes(const struct quo_map *map, struct quo_text *text
     quo_text_add(text, "  ]");
 }
 
+static void write_closings(const struct quo_closings *closings, struct quo_text *text)
+{
+    quo_text_add(text, ",\n  \"closings\": [\n");
+    for (uint32_t i = 0; i < closings->count; i++) {
+        const struct quo_closing *closing = &closings->list[i];
+        quo_text_add(text, "    {\"namespace\": %" PRIu32, closing->ns);
+        if (closing->prefix[0] != '\0')
+            quo_text_add(text, ", \"prefix\": \"%s\"", closing->prefix);
+        if (quo_closing_is_closed(closing))
+            quo_text_add(text, ", \"command\": \"%s\"", closing->command);
+        quo_text_add(text,
+                     ", \"id\": \"%016" PRIx64 "\", \"epoch\": %" PRIu32
+                     ", \"restored_ms\": %" PRIu64 "}%s\n",
+                     closing->id, closing->epoch, closing->restored_ms,
+                     comma_unless_last(i, closings->count));
+    }
+    quo_text_add(text, "  ]");
+}
+
 /*
  * Writes one of up to 65,536 items, eight per line. quo_text_add is avoided because it would double
  * the time to write a map.
@@ -145,6 +164,8 @@ void quo_map_write(const struct quo_map *map, struct quo_text *text)
         quo_text_add(text, ",\n  \"cancelled_plan\": %" PRIu32, map->cancelled);
     if (map->removed_count != 0)
         write_removed_nodes(map, text);
+    if (map->closings.count != 0)
+        write_closings(&map->closings, text);
     if (quo_map_has_entries(map))
         write_entries(map, text);
     if (map->plan.id != 0)

@@ -13,7 +13,6 @@ import ssl
 import urllib.parse
 from typing import Any, Dict, Iterable, Iterator, List, Mapping, NoReturn, Optional, Union
 
-from cluster.library import restore_etag
 from terminal.formats import printable
 
 URL = "http://127.0.0.1:8080"
@@ -25,6 +24,7 @@ CLOCK = "check the clock of this machine; if it is right, renew the certificate"
 NAME = "use a host name or address that the certificate has"
 REMEDIES = {9: CLOCK, 10: CLOCK, 62: NAME, 64: NAME}
 HEADER = re.compile(r"([!#$%&'*+.^_`|~0-9A-Za-z-]+):[ \t]*([\t\x20-\x7e\x80-\xff]*)")
+INTACT_ETAG, RECEIPT = re.compile('"[0-9a-f]{32}"'), "Consistency-Receipt"
 Body = Union[bytes, Iterable[bytes], None]
 
 
@@ -335,7 +335,11 @@ class Client:
         self._connection.request(method, self._path + path, body,
                                  {**self.headers, **(headers or {})})
         answer = self._connection.getresponse()
-        restore_etag(method, answer)
+        # The library is slow to load, and is needed only if a version has lost its ETag.
+        if not INTACT_ETAG.fullmatch(answer.headers.get("ETag", "")) and (
+                "ETag" in answer.headers or "version=" in answer.headers.get(RECEIPT, "")):
+            from cluster.library import restore_etag
+            restore_etag(method, answer)
         self._has_answered = True
         return answer
 

@@ -8,8 +8,9 @@ import time
 from typing import Dict, List, Optional
 
 from cluster.client import Client, Failure, Misuse
+from cluster.closing import MIRROR, Lost
 from cluster.connections import Connections, connect
-from cluster.namespaces import add_choice, list_namespaces
+from cluster.namespaces import add_choice
 from cluster.wire import now, parse_moment
 from copies.backup import gauges
 from copies.backup.increments import ChainBroken
@@ -25,7 +26,7 @@ from mirror.rounds import Changed, Gone, HeldUp, Rounds
 from mirror.second_cluster import SecondCluster
 from terminal.progress import warn
 
-LASTING = (ChainBroken, Changed, Damaged, Gone)  # these troubles do not end by themselves
+LASTING = (ChainBroken, Changed, Damaged, Gone, Lost)  # these troubles do not end by themselves
 
 
 def read_seconds(text: str) -> float:
@@ -63,8 +64,8 @@ def register(subparsers) -> None:
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--once", action="store_true", help="copy what has changed, and exit")
     choice.add_argument("--finish", action="store_true",
-                        help="complete the last round without the first cluster, and end the "
-                             "mirror for good")
+                        help="complete the last round without the first cluster, end the mirror "
+                             "for good, and open the copy to clients")
     parser.set_defaults(run=run_mirror, outlasts_proxies=True)
 
 
@@ -98,7 +99,7 @@ class Mirror:
         try:
             rounds = self.begin_round()
             if not self._source:
-                self._source = connect(self.client, self.args)
+                self._source = connect(self.client, self.args, MIRROR)
                 warn_of_clocks(self._source)
             rounds.fetch(self._source)
             rounds.written = []
@@ -144,7 +145,10 @@ class Mirror:
 
     def finish(self) -> int:
         if self.folder.is_finished:
-            check_target(self.folder.path, list_namespaces(self._connect_second())["cluster"])
+            second = SecondCluster(self._connect_second(), self.folder.ledger, self.folder.path)
+            second.look()
+            check_target(self.folder.path, second.id)
+            second.open()
             evidence = self.folder.read_evidence()
             print(f"The mirror was finished before{tell_wrong(evidence)}. Clients may have changed "
                   "the copy since.")
@@ -176,6 +180,7 @@ class Mirror:
                           "is, add --force.")
         self.folder.finish(evidence)
         self.publish()
+        rounds.second.open()
         by_moment: Dict[str, List[str]] = {}
         for name, entry in whole.items():
             by_moment.setdefault(entry["contains_writes_before"], []).append(name)

@@ -121,11 +121,24 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
                      *describe_process(proxy), "", "", ""])
     shown, count = table(rows), len(cluster["nodes"])
     lines += shown[:count] + ["proxies:"] * (len(shown) > count) + shown[count:]
+    if large := cluster.get("large_partition"):
+        number = int(large["partition"])
+        lines.append(
+            f"Partition {number} has {size(large['bytes'])}, and the median one "
+            f"{size(large['median_bytes'])}. More nodes cannot spread it. If a key group is the "
+            f"cause, GET /v1/kv/NAMESPACE?partitions={number}-{number} shows its keys; see "
+            "api/docs/key-groups.md.")
     if unlisted := cluster.get("unlisted_proxies"):
         lines.append(printable(
             f"Not listed in the map: {', '.join(unlisted)}. Such a proxy answers 503 to the "
             "cluster's tokens while it reaches no majority. To list it, run quorate join there, "
             "or see deploy/docs/load-balancer.md."))
+    if copies := [one["name"] for one in cluster.get("namespaces", [])
+                  if one.get("closed_by") == "mirror"]:
+        lines.append(printable(
+            f"Closed, because a mirror keeps its copy there: {', '.join(copies)}. To switch over, "
+            "run quorate mirror with --finish. If its directory is lost: quorate namespace open "
+            "NAME."))
     return lines + [printable(text) for text in (
         cluster.get("repair"), cluster.get("promises"), cluster.get("backups", {}).get("summary"))
         if text]

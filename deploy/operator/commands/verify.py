@@ -11,13 +11,15 @@ from itertools import chain
 from typing import Callable, Iterable, Iterator, List, NamedTuple, Optional, Tuple
 
 from cluster.client import Client, Failure, Misuse
+from cluster.closing import MIRROR
 from cluster.connections import Connections, connect
 from cluster.namespaces import add_choice, choose, find_cluster, list_namespaces
+from cluster.snapshots import one_moment
 from cluster.wire import Document
 from copies.backup.contents import Contents
 from copies.backup.increments import ChainBroken, Tracker, read_tail
-from copies.backup.records import Reader
-from copies.backup.taking import counted, one_moment, tell, with_attempts
+from copies.backup.records import Reader, counted
+from copies.backup.taking import tell, with_attempts
 from copies.destination.rclone import is_remote
 from copies.directory.archive import Chain
 from copies.directory.differing import find_differences
@@ -175,7 +177,7 @@ def verify_backup(client: Client, args: argparse.Namespace, choice: Choice) -> i
         return compare(source, [Copy(
             {**archive.manifest, **entry}, read_tail(archive, entry) if "tail" in entry else [],
             partial(read, files)) for (archive, entry), files in zip(ends, chains)], "backup")
-    source = connect(client, args)
+    source = connect(client, args, MIRROR)
     evidence.update((name, found) for name, found in with_attempts(source, attempt).items()
                     if found[0] != Finding.RIGHT)
     status = tell_end(source, args, names, evidence, "backup",
@@ -192,7 +194,7 @@ def verify_mirror(client: Client, args: argparse.Namespace) -> int:
         raise Failure(f"{folder} is as release 0.2.0 left it\n"
                       "  What to do: run the mirror once with this release.")
     ledger, second = Ledger(folder), second_cluster.read_options(args)()
-    source = connect(client, args)
+    source = connect(client, args, MIRROR)
     check_target(folder, list_namespaces(second)["cluster"])
     check_source(ledger, *(list_namespaces(one)["cluster"] for one in (source, second)))
     wanted = [one["name"] for one in choose([{"name": name} for name in ledger.states()],

@@ -6,6 +6,7 @@
     round-ID/              a backup of the first cluster that is not yet applied completely
     adding-NAMESPACE       an empty file, while an addition without a key may be unanswered
     fence-NAMESPACE        until when a write that was given up may take effect (fence.py)
+    closing                the id under which the copy is closed (closed_copy.py)
     applied/manifest.json  for monitors: the moment before which the copy has all writes
     replaced-TIME/         a backup of what the mirror was told to replace; it is never deleted
     forced                 an empty file, once a mirror without --once has used a destructive option

@@ -13,6 +13,7 @@ import time
 from typing import Any, Dict, Iterator, List, NamedTuple, Optional, Set
 
 from cluster.client import Failure, Misuse
+from cluster.closing import find_half_restored
 from cluster.connections import Connections, SnapshotLost
 from cluster.namespaces import choose, list_namespaces
 from cluster.wire import Document
@@ -21,6 +22,7 @@ from copies.backup.taking import check_rights, copy_all, describe, with_attempts
 from copies.directory.archive import Archive, Damaged, NewArchive
 from copies.directory.index import Index, temporary_database
 from copies.restore.fitting import check_quota
+from mirror.closed_copy import report_opening
 from mirror.folder import MirrorFolder, check_source, describe_round
 from mirror.second_cluster import SecondCluster, find_expiry_limit
 from terminal.progress import Progress
@@ -103,14 +105,24 @@ class Rounds:
 
     def complete_pending(self, is_checked: bool = False) -> None:
         """Applies the rounds that are on disk. `is_checked` says that they were staged just now."""
-        for name, state in self.ledger.states().items():
+        states, closing, were_open = self.ledger.states(), self.second.closing, set()
+        if self.args.overwrite or self.args.repair:
+            closing.forget_losses()
+        for name, state in states.items():
+            if closing.is_lost(name) and (state.pending or not self.args.finish):
+                self._note(name, report_opening(name))
+            elif state.pending and name not in self.troubles and name in self.second.namespaces:
+                with self._noting(name):
+                    were_open |= {name} if closing.keep_closed(name) else set()
+        closing.await_proxies()
+        for name, state in states.items():
             if state.pending and name not in self.troubles:
                 with self._noting(name):
-                    self._complete(name, state.pending, is_checked)
+                    self._complete(name, state.pending, is_checked, name in were_open)
 
-    def _complete(self, name: str, entry: Document, is_checked: bool) -> None:
+    def _complete(self, name: str, entry: Document, is_checked: bool, was_open: bool) -> None:
         namespace = self.second.find_namespace(entry)
-        if not is_checked and self.ledger.state(name).is_known:
+        if (was_open or not is_checked) and self.ledger.state(name).is_known:
             self.second.check(namespace)
         if not self.ledger.state(name).pending:
             return  # the copy has lost the namespace, and needs all of it again
@@ -158,6 +170,9 @@ class Rounds:
         listed = list_namespaces(source)
         wanted = self._choose(listed)
         trackers = {one["name"]: Tracker(source, one, progress) for one in wanted}
+        for name in trackers.keys() & find_half_restored(listed):
+            self._note(name, Failure("a restore has closed it in the first cluster\n  What to do: "
+                                     "let that end, or see quorate status there."))
         self._prepare_all(wanted, trackers, database)
         groups = [group for group in find_groups(wanted) if not self._hold_up(group)]
         trackers = {name: trackers[name] for group in groups for name in group}

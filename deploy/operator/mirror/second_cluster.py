@@ -12,6 +12,7 @@ from functools import partial
 from typing import Callable, Dict, List, Optional
 
 from cluster.client import Client, Failure, Misuse, until_refused
+from cluster.closing import MIRROR
 from cluster.connections import Connections, connect, read_clock
 from cluster.namespaces import list_namespaces
 from cluster.wire import LOST, NO_FEED, Document, format_seconds
@@ -27,6 +28,7 @@ from copies.restore.fence import Fence
 from copies.restore.fitting import check_fit, refuse_for_quota
 from copies.restore.present import Present, read_missing
 from copies.restore.sending import Sender
+from mirror.closed_copy import ClosedCopy
 from mirror.ledger import Ledger
 from terminal.progress import Progress, warn
 
@@ -55,7 +57,7 @@ def read_options(args: argparse.Namespace) -> Callable[[], Connections]:
     client.command = "".join(f"QUORATE_{name.upper()}= " for name in
                              ("header", "cacert", "cert", "key") if not getattr(to, name)
                              and os.environ.get(f"QUORATE_{name.upper()}")) + client.command
-    return partial(connect, client, to)
+    return partial(connect, client, to, MIRROR)
 
 
 def find_expiry_limit(connections: Connections) -> str:
@@ -69,12 +71,13 @@ class SecondCluster:
     def __init__(self, connections: Connections, ledger: Ledger, folder: pathlib.Path) -> None:
         self.connections, self.ledger, self.folder = connections, ledger, folder
         self.client = connections.clients[0]
-        self.id = ""
+        self.id, self.closing = "", ClosedCopy(connections, folder)
         self.namespaces: Dict[str, Document] = {}
 
     def look(self) -> None:
         listed = list_namespaces(self.connections)
         self.id = listed["cluster"]
+        self.closing.adopt(listed)
         self.namespaces = {one["name"]: one for one in listed["namespaces"]}
 
     def find_namespaces(self, entries: List[Document]) -> List[Document]:
@@ -88,6 +91,7 @@ class SecondCluster:
         from the ledger, if it does. The ledger forgets a namespace that has lost all its data."""
         name, ledger = namespace["name"], self.ledger
         with self.connections.again() as connections, ledger.transaction():
+            self.closing.admit(connections, name)
             ledger.forget_found(name)
             state = ledger.state(name)
             position = None if is_thorough or not state.is_known else \
@@ -161,6 +165,7 @@ class SecondCluster:
         name, ledger = namespace["name"], self.ledger
         with self.connections.again() as connections, Progress() as progress, \
                 Fence(connections, self.folder / f"fence-{name}") as fence:
+            self.closing.admit(connections, name)
             progress.begin(name, count := ledger.count_due(name))
             sender = Sender(connections, namespace, progress, entry["file"], fence, restores=True)
             sender.sends_expired = True  # they replace older values
@@ -176,6 +181,14 @@ class SecondCluster:
                     for lines in deletions, (line for _, line in writes):
                         sender.send(read_missing(lines, entry, Present(), progress))
             mark.unlink(missing_ok=True)
+
+    def open(self) -> None:
+        try:
+            self.closing.open(self.closing.ranges)
+        except Failure as failure:
+            raise Failure(f"the copy is still closed: {failure}\n  Run the same command again to "
+                          "open it.") from None
+        self.closing.await_proxies()
 
     def outlast_writes(self, name: str) -> None:
         """Waits until no write that the mirror has given up could replace one of a client."""

@@ -5,9 +5,9 @@ from itertools import islice
 from typing import Any, Dict
 
 from cluster.client import Failure, Misuse
+from cluster.wire import VALUE_MAX
 from tables.lines import FAILED_EXPORT, WRITES
 from tables.options import Options
-from tables.rules import VALUE_MAX
 from tables.stream import JsonStream
 
 BATCH, PLAIN = "writes", "JSON documents"

@@ -26,6 +26,7 @@ SAVE = 'save its table as "CSV UTF-8", and import that file'
 OTHERS = {b"\x1f\x8b": ("compressed with gzip", UNPACK), b"\xff\xfe": ("UTF-16, not UTF-8", RECODE),
           b"\xfe\xff": ("UTF-16, not UTF-8", RECODE), b"PK": ("a workbook, not text", SAVE),
           b"\xd0\xcf": ("a workbook, not text", SAVE)}
+_DECODER = json.JSONDecoder()
 FAILED_EXPORT = {"op": "export-failed"}  # Earlier releases refuse this line too.
 
 
@@ -35,8 +36,7 @@ class Item(Dict[str, Any]):
     has its remaining members as JSON text, with the closing brace. If `steps` is set, it is sent
     this line's answer, and yields the line that has to follow, or None. `refusal` is the last one
     that it got, and `is_in_doubt` says that it may have taken effect and must not be sent again.
-    A step has the line that it serves as its `origin`. A restore notes whether a line `was_sent`,
-    and whether it `may_overwrite` the key that it has found."""
+    A step has the line that it serves as its `origin`."""
 
     line = size = 0
     group = ""
@@ -44,7 +44,7 @@ class Item(Dict[str, Any]):
     steps: Any = None
     refusal: Optional[Refused] = None
     origin: "Optional[Item]" = None
-    is_in_doubt = was_sent = may_overwrite = False
+    is_in_doubt = False
 
     def is_refused(self) -> bool:
         """Returns whether the cluster has refused it for a reason that does not pass by itself."""
@@ -70,6 +70,16 @@ def is_over(item: Dict[str, Any], at: str) -> bool:
     return "expires" in item and item["expires"] <= at and bool(MOMENT.fullmatch(item["expires"]))
 
 
+def _parse(line: bytes) -> Any:
+    """json.loads() would spend half of its time on the encoding and the space around the text."""
+    if line.startswith(b'{"'):
+        text = line.decode(errors="surrogatepass")
+        document, end = _DECODER.raw_decode(text)
+        if text[end:] in ("", "\n", "\r\n"):
+            return document
+    return json.loads(line)
+
+
 def _read_line(line: bytes) -> Item:
     """Parses one line, or raises ValueError with a message for the user."""
     if len(line) >= LINE_MAX:
@@ -77,7 +87,7 @@ def _read_line(line: bytes) -> Item:
                          + EXAMPLE)
     try:
         # Parsing other JSON would take many times its size in memory.
-        document = json.loads(line) if len(line) < LONG_LINE or b'"op"' in line else None
+        document = _parse(line) if len(line) < LONG_LINE or b'"op"' in line else None
     except (MemoryError, RecursionError):
         raise ValueError("it is too large or too deeply nested to be read") from None
     except ValueError as error:
@@ -99,9 +109,9 @@ def _read_line(line: bytes) -> Item:
         raise ValueError("a write was expected as POST /v1/batch takes it, such as\n  " + EXAMPLE +
                          "\n  To import documents, name the member with their keys: --key-column")
     for name in TEXTS:
-        if not isinstance(document.get(name, ""), str):
+        if name in document and not isinstance(document[name], str):
             raise ValueError(f'"{name}" is not a string in quotation marks')
-    if match := SPACED.fullmatch(document.get("expires", "")):
+    if "expires" in document and (match := SPACED.fullmatch(document["expires"])):
         day, time, hours, minutes = match.groups()
         document["expires"] = f"{day}T{time}" + (f"{hours}:{minutes or '00'}" if hours else "Z")
     # Proxies of earlier releases take false for 0, which deletes a whole timeline.
@@ -128,8 +138,8 @@ def split_lines(file: IO[bytes]) -> Iterator[bytes]:
 def read_lines(lines: Iterable[bytes], where: str, first: int = 1) -> Iterator[Item]:
     """Yields the write of each line that is not blank. Line numbers begin at `first`."""
     for number, line in enumerate(lines, first):
-        kind, remedy = OTHERS.get(line[:2], ("", "")) if number == 1 else ("", "")
-        if kind:
+        if number == 1 and line[:2] in OTHERS:
+            kind, remedy = OTHERS[line[:2]]
             raise Failure(f"{where} is {kind}\n  What to do: {remedy}")
         if not line.strip():
             continue

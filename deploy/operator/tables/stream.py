@@ -5,8 +5,8 @@ import re
 from typing import Any, Iterator
 
 from cluster.client import Failure
+from cluster.wire import VALUE_MAX
 from tables.encoding import decoding
-from tables.rules import VALUE_MAX
 
 BLOCK = 1 << 16
 # A store's record may have this many characters, since it encodes its value.

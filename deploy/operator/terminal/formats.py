@@ -4,6 +4,8 @@ from typing import List
 
 def printable(text: str) -> str:
     """Escapes control characters and invisible ones, so that the text is safe for a terminal."""
+    if text.isprintable():
+        return text
     return "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
 
 

@@ -63,10 +63,16 @@ static int replica_node_at(const struct quo_map *map, const struct quo_entry *en
     return place < entry->n ? quo_map_node(map, entry->replicas[place]) : -1;
 }
 
+static bool gains_namespace_at(const struct quo_map *map, uint8_t place)
+{
+    const struct quo_namespace *growing = quo_map_find_growing(map);
+
+    return growing != NULL && place >= growing->n && place < map->plan.n;
+}
+
 static void tally_partition_moves(struct measure *m, uint32_t partition, struct quo_plan_size *ret)
 {
     const struct quo_entry *entry = &m->map->entries[partition];
-    const struct quo_namespace *growing = quo_map_find_growing(m->map);
     struct quo_entry target;
     uint8_t answer = 0;
     bool moves = false;
@@ -78,7 +84,7 @@ static void tally_partition_moves(struct measure *m, uint32_t partition, struct 
         answer += from >= 0 && m->up[from] && i < m->map->replicas;
         if (to >= 0)
             ret->holds[to]++;
-        const bool gains = growing != NULL && i >= growing->n && i < m->map->plan.n;
+        const bool gains = gains_namespace_at(m->map, i);
         if (from == to && !gains)
             continue;
         moves = true;
@@ -153,25 +159,85 @@ static void count_partitions_per_node(const struct quo_map *map, uint32_t ret_he
     }
 }
 
+/* The partitions that are over twice as large as the average of a node that holds them. */
+struct large_partitions {
+    uint64_t held_bytes, held_count; /* The sums over all their replicas. */
+    uint64_t gets_bytes[QUO_NODES_MAX];
+    uint32_t gets_count[QUO_NODES_MAX];
+};
+
+/* Returns the partition's size on a node that holds `count`, or 0 if it is not large there. */
+static uint64_t find_large_size(const struct quo_plan_disk *disk, uint32_t count,
+                                uint32_t partition)
+{
+    for (uint32_t i = 0; i < QUO_LARGEST_PARTITIONS && disk->held != UINT64_MAX; i++) {
+        const uint64_t bytes = quo_gauge_partition_bytes(disk->largest[i]);
+        if (bytes / 2 <= disk->held / count)
+            break;
+        if ((uint16_t)disk->largest[i] == partition)
+            return QUO_MIN(bytes, disk->held);
+    }
+    return 0;
+}
+
+static void tally_large_partitions(const struct quo_map *map, const struct quo_plan_disk *disks,
+                                   const uint32_t *held, struct large_partitions *ret)
+{
+    const uint8_t used = quo_plan_max_data_replicas(map);
+    struct quo_entry target;
+
+    for (uint32_t partition = 0; partition < map->partition_count; partition++) {
+        const struct quo_entry *entry = &map->entries[partition];
+        uint64_t most = 0;
+        for (uint8_t i = 0; i < used; i++) {
+            const int node = replica_node_at(map, entry, i);
+            const uint64_t bytes =
+                node >= 0 ? find_large_size(&disks[node], held[node], partition) : 0;
+            ret->held_bytes += bytes;
+            ret->held_count += bytes > 0;
+            most = QUO_MAX(most, bytes);
+        }
+        if (most == 0)
+            continue;
+        quo_map_get_target_entry(map, partition, &target);
+        for (uint8_t i = 0; i < target.n; i++) {
+            const int to = replica_node_at(map, &target, i);
+            if (to < 0 ||
+                !(gains_namespace_at(map, i) || (i < used && to != replica_node_at(map, entry, i))))
+                continue;
+            ret->gets_bytes[to] += most;
+            ret->gets_count[to]++;
+        }
+    }
+}
+
 enum quo_plan_fault quo_plan_check_disk_space(const struct quo_map *next,
                                               struct quo_plan_size *size,
                                               const struct quo_plan_disk *disks, char *why,
                                               size_t why_size)
 {
     uint32_t held[QUO_NODES_MAX] = {0};
+    struct large_partitions large = {0};
     uint64_t bytes = 0, partitions = 0;
 
     count_partitions_per_node(next, held);
+    tally_large_partitions(next, disks, held, &large);
     for (uint32_t i = 0; i < next->node_count; i++) {
         if (held[i] == 0 || disks[i].held == UINT64_MAX)
             continue;
         bytes += disks[i].held;
         partitions += held[i];
     }
+    bytes -= QUO_MIN(bytes, large.held_bytes);
+    partitions -= large.held_count;
     size->each = partitions > 0 ? bytes / partitions : 0;
+    size->excess = 0;
     for (uint32_t i = 0; i < next->node_count; i++) {
+        const uint64_t excess =
+            large.gets_bytes[i] - QUO_MIN(large.gets_bytes[i], size->each * large.gets_count[i]);
+        size->excess += excess;
         /* Add 10 %, because tables exist twice while they are being compacted. */
-        const uint64_t needed = size->each * size->copies[i] / 10 * 11;
+        const uint64_t needed = (size->each * size->copies[i] + excess) / 10 * 11;
         /* A joining node deletes any data that it has from an earlier membership. */
         const uint64_t old = held[i] == 0 && disks[i].held != UINT64_MAX ? disks[i].held : 0;
         char has[32], needs[32];

@@ -57,6 +57,13 @@ bool quo_entry_id_equal(const struct quo_entry_id *a, const struct quo_entry_id 
            (!a->is_keyed || quo_opid_equal(&a->opid, &b->opid));
 }
 
+struct quo_version quo_entry_copy_version(struct quo_version id, struct quo_version original)
+{
+    /* Two attempts of one append may expire at different times, so each gets a version of its own.
+     */
+    return (struct quo_version){QUO_MAX(id.hlc, 2) - 1, ~original.node ^ original.hlc};
+}
+
 static size_t begin(struct quo_slice name, uint8_t mark, uint8_t *out)
 {
     QUO_REQUIRE(name.len >= 1 && name.len <= QUO_COLLECTION_NAME_MAX);

@@ -177,13 +177,20 @@ static void on_failed(struct quo_rmw *rmw, const struct quo_event *event,
         quo_rmw_judge_promises(rmw, event->now_us, effects);
 }
 
+/* Returns whether it begins another ballot at `wake_us`. */
+static bool is_pausing(const struct quo_rmw *rmw)
+{
+    return rmw->phase == QUO_RMW_BACKOFF ||
+           (rmw->phase == QUO_RMW_FORWARD && rmw->options.purpose == QUO_RMW_READ);
+}
+
 static void on_timer(struct quo_rmw *rmw, const struct quo_event *event,
                      struct quo_effects *effects)
 {
     if (event->now_us >= rmw->deadline_us) {
         quo_rmw_time_out(rmw, effects);
         rmw->over = true;
-    } else if (rmw->phase == QUO_RMW_BACKOFF && event->now_us >= rmw->wake_us) {
+    } else if (is_pausing(rmw) && event->now_us >= rmw->wake_us) {
         quo_rmw_begin_two_phase_ballot(rmw, effects);
     } else if (rmw->phase == QUO_RMW_HELD && event->now_us >= rmw->wake_us) {
         quo_rmw_poll_held_key(rmw, event->now_us, effects);
@@ -214,6 +221,15 @@ static bool is_hopeless(struct quo_rmw *rmw, struct quo_effects *effects)
     return true;
 }
 
+/* A session and an adoption judge the rival's answer as they would the read's own [P20]. */
+static void take_forwarded_read(struct quo_rmw *rmw, const struct quo_event *event)
+{
+    quo_rmw_receipt(rmw)->level = rmw->options.want.level;
+    rmw->promises.newest = quo_rmw_receipt(rmw)->version;
+    rmw->fetch.kept_changed = event->changed;
+    rmw->has_adopted = false;
+}
+
 /* Another proposer has ended the operation, or is out of reach. */
 static void on_forwarded(struct quo_rmw *rmw, const struct quo_event *event,
                          struct quo_effects *effects)
@@ -221,6 +237,10 @@ static void on_forwarded(struct quo_rmw *rmw, const struct quo_event *event,
     uint8_t round_trips = quo_rmw_receipt(rmw)->round_trips;
     uint8_t restarts = rmw->outcome.restarts;
 
+    if (event->outcome == NULL && rmw->options.purpose == QUO_RMW_READ) {
+        quo_rmw_back_off(rmw, event->now_us);
+        return;
+    }
     if (event->outcome == NULL) {
         if (event->sent)
             quo_rmw_record_first_ballot(rmw, rmw->first_elsewhere);
@@ -235,9 +255,11 @@ static void on_forwarded(struct quo_rmw *rmw, const struct quo_event *event,
     rmw->outcome = *event->outcome;
     quo_receipt_count(&rmw->outcome.restarts, restarts);
     quo_receipt_count(&quo_rmw_receipt(rmw)->round_trips, round_trips);
-    /* A failure there says nothing of the ACCs that left here. */
-    if ((rmw->sent || rmw->passed_over) && rmw->outcome.effect == QUO_NOT_APPLIED &&
-        rmw->outcome.verdict != QUO_VERDICT_DECLINED) {
+    if (rmw->options.purpose == QUO_RMW_READ) {
+        take_forwarded_read(rmw, event);
+    } else if ((rmw->sent || rmw->passed_over) && rmw->outcome.effect == QUO_NOT_APPLIED &&
+               rmw->outcome.verdict != QUO_VERDICT_DECLINED) {
+        /* A failure there says nothing of the ACCs that left here. */
         rmw->outcome.verdict = QUO_VERDICT_TIMEOUT;
         rmw->outcome.effect = QUO_UNKNOWN;
     }
@@ -278,7 +300,7 @@ static void start(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effe
                 quo_version_compare(rmw->options.warm, rmw->options.first) > 0;
     if (rmw->warm)
         rmw->seen = quo_version_max(rmw->seen, rmw->options.warm);
-    if (quo_version_is_none(rmw->options.overtaken))
+    if (quo_version_is_none(rmw->options.overtaken) || rmw->options.is_handed)
         quo_rmw_request_ballot_version(rmw, effects);
     else
         quo_rmw_let_rival_finish(rmw, now_us);
@@ -294,6 +316,7 @@ void quo_rmw_init(struct quo_rmw *rmw, const struct quo_plan *plan,
     rmw->round = options->first_round;
     rmw->chance = options->seed;
     rmw->seen = quo_version_max(options->seen, options->first);
+    rmw->rival = options->rival;
     quo_rmw_forget_earlier_accepts(rmw);
     rmw->outcome.restarts = options->restarts;
     rmw->outcome.receipt.round_trips = options->round_trips;
@@ -368,7 +391,7 @@ uint64_t quo_rmw_deadline(const struct quo_rmw *rmw)
         return UINT64_MAX;
     if (rmw->answered)
         return rmw->deadline_us;
-    if (rmw->phase == QUO_RMW_BACKOFF || rmw->phase == QUO_RMW_HELD || rmw->phase == QUO_RMW_ADOPT)
+    if (is_pausing(rmw) || rmw->phase == QUO_RMW_HELD || rmw->phase == QUO_RMW_ADOPT)
         return QUO_MIN(rmw->deadline_us, rmw->wake_us);
     if (rmw->split_until_us != 0)
         return QUO_MIN(rmw->deadline_us, rmw->split_until_us);

@@ -37,7 +37,8 @@
  * It answers QUO_VERDICT_WRITTEN whenever its decision holds, also when that decision is that the
  * condition was false: the driver knows what was decided. The receipt's version is then that of the
  * record which shows it: the one made, or if nothing had to be written the one kept (none: there is
- * none). A read answers FOUND or ABSENT likewise.
+ * none). A read answers FOUND or ABSENT likewise. The receipt of an adoption names only the
+ * replicas that have its record on disk.
  *
  * Pure: the change itself is applied by the driver (QUO_EFFECT_APPLY).
  */
@@ -81,8 +82,12 @@ struct quo_rmw_options {
     struct quo_version first;
     bool sent;
     /* Emit FORWARD, once, when the key is contended. A distant bundle gives up instead, so that its
-     * writes can be forwarded. */
+     * writes can be forwarded. A read emits it again and again, unless it `is_handed`. */
     bool may_forward;
+    /* Another proposer has forwarded this read, or this single write without a key, and goes on
+     * with it if it is refused. */
+    bool is_handed;
+    struct quo_version rival; /* This ballot has preempted such a read. */
     bool forward_first; /* emit FORWARD as soon as there is a ballot; if that fails, go on here */
     /* The promise of this ballot is held by a write quorum and a read quorum; the driver has the
      * record it was given with. None: start cold. Only in kind cas [T12]. */
@@ -123,6 +128,7 @@ struct quo_rmw {
     struct quo_version last;            /* ballot of which an ACC left here */
     struct quo_version first_elsewhere; /* FORWARD: likewise, of ballots made there */
     struct quo_version seen;            /* above which the next ballot must be */
+    struct quo_version rival;           /* A NACK of this round has shown this ballot. */
     bool sent;        /* an ACC of an earlier ballot, or elsewhere, may have been accepted */
     bool passed_over; /* such an ACC cannot take effect any more, but some replica may show it */
     bool warm;        /* this attempt started warm */
@@ -130,7 +136,7 @@ struct quo_rmw {
     uint32_t preempted;
     uint32_t held;          /* looks at the key while a write of several keys held it */
     uint64_t held_since_us; /* HELD */
-    uint64_t wake_us;       /* BACKOFF, HELD, ADOPT */
+    uint64_t wake_us;       /* BACKOFF, HELD, ADOPT; FORWARD of a read */
 
     struct quo_query promises; /* of this ballot */
     struct quo_fetch fetch;
@@ -194,7 +200,5 @@ quo_members quo_rmw_waiting(const struct quo_rmw *rmw);
 /* [S11] Returns whether its record is chosen, and has probably displaced an eventual write. Whoever
  * asks for a SETTLE sends the release. */
 bool quo_rmw_may_release(const struct quo_rmw *rmw);
-/* Returns the members that have the record of a successful answer on disk. */
-quo_members quo_rmw_holders(const struct quo_rmw *rmw);
 
 #endif

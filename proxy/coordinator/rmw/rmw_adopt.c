@@ -108,8 +108,3 @@ void quo_rmw_adopt_overtaken(struct quo_rmw *rmw, uint64_t now_us, struct quo_ef
     QUO_PROBE(OVERTAKEN_ADOPTED);
     adopt_write(rmw, rmw->options.overtaken, rmw->options.overtaken_flags, now_us, effects);
 }
-
-quo_members quo_rmw_holders(const struct quo_rmw *rmw)
-{
-    return rmw->phase == QUO_RMW_ACC ? rmw->acks.yes : quo_rmw_durable_holders_of_newest(rmw);
-}

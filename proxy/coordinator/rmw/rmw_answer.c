@@ -34,6 +34,8 @@ static quo_members answered_by(const struct quo_rmw *rmw)
 {
     quo_members promised = rmw->promises.replies.yes, accepted = rmw->acks.yes | rmw->acks.refused;
 
+    if (!quo_version_is_none(rmw->options.overtaken))
+        return rmw->phase == QUO_RMW_ACC ? rmw->acks.yes : quo_rmw_durable_holders_of_newest(rmw);
     if (rmw->phase != QUO_RMW_ACC)
         return promised;
     return rmw->options.purpose == QUO_RMW_WRITE ? accepted : promised | accepted;

@@ -9,6 +9,9 @@
 #define FAR_TIMES_MAX 2u
 /* A split vote waits for the remaining replicas for so many typical round trips. */
 #define SPLIT_ROUND_TRIPS 4u
+/* From afar, a forwarded read needs the way, the rest of the rival's ballot, and the next ballot.
+ */
+#define FORWARDED_READ_TRIPS 6u
 
 void quo_rmw_begin_next_round(struct quo_rmw *rmw, struct quo_effects *effects)
 {
@@ -17,6 +20,7 @@ void quo_rmw_begin_next_round(struct quo_rmw *rmw, struct quo_effects *effects)
     quo_receipt_count(&quo_rmw_receipt(rmw)->round_trips, 1);
     rmw->contending = 0;
     rmw->awaiting = 0;
+    rmw->rival = QUO_VERSION_NONE;
     rmw->clocks.behind = 0;
 }
 
@@ -74,6 +78,18 @@ static struct quo_version lowest_foreign_ballot(const struct quo_rmw *rmw)
     return (struct quo_version){.hlc = hlc};
 }
 
+/* [P20] Returns until when a read waits for the proposer that it is forwarded to. */
+static uint64_t awaits_rival_until_us(const struct quo_rmw *rmw, uint64_t now_us)
+{
+    const uint64_t near_us =
+        QUO_MIN((rmw->deadline_us - now_us) / 4, QUO_STALLED_MS * UINT64_C(1000));
+    const uint64_t far_us = FORWARDED_READ_TRIPS * (uint64_t)rmw->plan.far_us;
+
+    return rmw->options.is_handed || QUO_MUTANT(READ_AWAITS_RIVAL)
+               ? rmw->deadline_us
+               : QUO_MIN(now_us + QUO_MAX(near_us, far_us), rmw->deadline_us);
+}
+
 void quo_rmw_forward_to_proposer(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     if (quo_rmw_is_over(rmw, now_us, effects))
@@ -81,6 +97,8 @@ void quo_rmw_forward_to_proposer(struct quo_rmw *rmw, uint64_t now_us, struct qu
     rmw->forwarded = true;
     rmw->first_elsewhere = lowest_foreign_ballot(rmw);
     rmw->phase = QUO_RMW_FORWARD;
+    if (rmw->options.purpose == QUO_RMW_READ)
+        rmw->wake_us = awaits_rival_until_us(rmw, now_us);
     struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_FORWARD);
     /* If an ACC may have been accepted, the other proposer is told its first ballot. It must not
      * start from an older promise, and needs the key's history only from that ballot on. */
@@ -122,19 +140,32 @@ bool quo_rmw_is_contended(const struct quo_rmw *rmw)
     return rmw->preempted >= (rmw->plan.far_us != 0 ? 1 : QUO_FORWARD_AFTER);
 }
 
+void quo_rmw_back_off(struct quo_rmw *rmw, uint64_t now_us)
+{
+    rmw->phase = QUO_RMW_BACKOFF;
+    rmw->wake_us = now_us + backoff_us(rmw);
+}
+
+/* A read has met a promise before its first ballot, so one preemption shows a rival at work. */
+static bool should_leave(const struct quo_rmw *rmw)
+{
+    if (rmw->options.purpose == QUO_RMW_READ && !rmw->options.is_handed)
+        return rmw->options.may_forward && rmw->contending != 0;
+    return rmw->options.may_forward && !rmw->forwarded && quo_rmw_is_contended(rmw);
+}
+
 void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     QUO_PROBE(RMW_PREEMPTED);
     if (!quo_rmw_prepare_retry(rmw, effects))
         return;
     rmw->preempted++;
-    const bool leaves = rmw->options.may_forward && !rmw->forwarded && quo_rmw_is_contended(rmw);
+    const bool leaves = should_leave(rmw);
     if (leaves && !rmw->options.is_bundle) {
         quo_rmw_forward_to_proposer(rmw, now_us, effects);
         return;
     }
-    rmw->phase = QUO_RMW_BACKOFF;
-    rmw->wake_us = now_us + backoff_us(rmw);
+    quo_rmw_back_off(rmw, now_us);
     if (leaves && !quo_rmw_may_have_effect(rmw))
         quo_rmw_refuse(rmw, QUO_BUSY, effects);
 }
@@ -225,11 +256,21 @@ bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint
     return vote == QUO_VOTE_WON;
 }
 
+/* [P19] A promise may be that of another read that is losing. In kind cas, the record's version is
+ * a ballot that has won, though perhaps long ago. So the two are tried in turn. */
+static struct quo_version find_rival(const struct quo_rmw *rmw, const struct quo_msg_reply *reply)
+{
+    return rmw->plan.kind == QUO_KIND_CAS && rmw->preempted % 2 == 0 ? reply->version
+                                                                     : quo_query_highest(reply);
+}
+
 void quo_rmw_record_replica_refusal(struct quo_rmw *rmw, uint8_t member,
                                     const struct quo_msg_reply *reply, enum quo_status status)
 {
-    if (status == QUO_NACK)
+    if (status == QUO_NACK) {
         rmw->contending |= QUO_MEMBER(member);
+        rmw->rival = quo_version_max(rmw->rival, find_rival(rmw, reply));
+    }
     if (status == QUO_NACK && quo_version_compare(reply->version, rmw->ballot) < 0)
         rmw->awaiting |= QUO_MEMBER(member);
     if (status == QUO_SKEW)

@@ -80,8 +80,14 @@ void quo_rmw_on_op_absent_from_history(struct quo_rmw *rmw)
 
 void quo_rmw_on_outcome_unprovable(struct quo_rmw *rmw, struct quo_effects *effects)
 {
-    if (rmw->doubt.silent == 0)
+    /* [S16] Its sender knows whether anybody can have fenced it. */
+    if (rmw->options.is_handed && !quo_rmw_may_have_effect(rmw) &&
+        !QUO_MUTANT(DOUBTED_WRITE_KEPT)) {
+        QUO_PROBE(WRITE_GIVEN_BACK);
+        quo_rmw_refuse(rmw, QUO_BUSY, effects);
+    } else if (rmw->doubt.silent == 0) {
         quo_rmw_answer_unknown(rmw, effects);
-    else
+    } else {
         rmw->phase = QUO_RMW_DOUBT;
+    }
 }

@@ -83,6 +83,8 @@ bool quo_rmw_prepare_retry(struct quo_rmw *rmw, struct quo_effects *effects);
 void quo_rmw_forward_to_proposer(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* Waits, or forwards the operation, after another proposer has preempted it. May answer. */
 void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+/* Waits for a random time before the next ballot. */
+void quo_rmw_back_off(struct quo_rmw *rmw, uint64_t now_us);
 /* Waits before the first ballot, so that a proposer which has its promises is not preempted. */
 void quo_rmw_let_rival_finish(struct quo_rmw *rmw, uint64_t now_us);
 /* Returns whether the vote of PREP or ACC is won. If it is lost, or split and not worth waiting

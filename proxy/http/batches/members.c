@@ -107,8 +107,7 @@ static bool on_json_token(struct quo_json_reader *reader, enum quo_json_part par
                              "%s is an object; write JSON as a text, as in \"{\\\"a\\\": 1}\"",
                              QUO_QUOTE(r->name));
     case QUO_JSON_PART_NULL:
-        return QUO_JSON_FAIL(reader, "%s is null; leave it out if nothing is meant",
-                             QUO_QUOTE(r->name));
+        return add_member(r, part, quo_slice(NULL, 0));
     case QUO_JSON_PART_LIST:
         r->in_list = true;
         r->list_at = r->used;

@@ -27,6 +27,29 @@ static void write_namespace_json(struct quo_json_writer *w, const struct quo_nam
     quo_json_close(w);
 }
 
+static void write_closings_json(struct quo_json_writer *w, const struct quo_http *http)
+{
+    const struct quo_map *map = http->options.map;
+
+    quo_json_open_list(w, "closings");
+    for (uint32_t i = 0; i < map->closings.count; i++) {
+        const struct quo_closing *closing = &map->closings.list[i];
+        const struct quo_namespace *ns = quo_map_namespace_by_id(map, closing->ns);
+
+        if (ns == NULL || !quo_http_may_show_namespace(http, ns))
+            continue;
+        quo_json_open_object(w, NULL);
+        quo_json_string(w, "namespace", ns->name);
+        quo_json_string(w, "prefix", closing->prefix);
+        quo_json_printf(w, "id", "%016" PRIx64, closing->id);
+        quo_json_number(w, "epoch", closing->epoch);
+        if (quo_closing_is_closed(closing))
+            quo_json_string(w, "command", closing->command);
+        quo_json_close(w);
+    }
+    quo_json_close(w);
+}
+
 static void serve_namespace_list(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
@@ -35,12 +58,16 @@ static void serve_namespace_list(struct quo_http_exchange *exchange)
 
     quo_json_begin(w, &http->text);
     quo_json_printf(w, "cluster", "%016" PRIx64, map->cluster);
+    if (http->who != NULL)
+        quo_json_string(w, "identity", http->who->name);
     quo_json_open_list(w, "namespaces");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         if (quo_http_may_show_namespace(http, &map->namespaces[i]))
             write_namespace_json(w, &map->namespaces[i], map->partition_count);
     }
     quo_json_close(w);
+    if (map->closings.count != 0)
+        write_closings_json(w, http);
     quo_json_finish_document(w, "\n");
     quo_http_reply_text(exchange, 200, "application/json");
 }

@@ -1,5 +1,5 @@
 /* Timelines and sets: request.c parses, collections.c begins a job of proxy/collections/, and
- * answer.c answers. merge.c does all three for merged pages. */
+ * answer.c answers. merge.c does all three for merged pages, and copy.c for copies. */
 #ifndef QUORATE_HTTP_COLLECTIONS_COLLECTIONS_H
 #define QUORATE_HTTP_COLLECTIONS_COLLECTIONS_H
 
@@ -13,6 +13,13 @@
 /* This is the handler's `parse` function. It leaves the elements of :add and :remove in the body.
  */
 bool quo_collection_request_parse(struct quo_parsed *ret, struct quo_problem *problem);
+
+/* Parses the namespace, the name, and the entry or element if the route has one. */
+bool quo_collection_parse_path(struct quo_parsed *ret, struct quo_problem *problem);
+/* Writes to timelines and sets take no conditions, and only appends take an Idempotency-Key. */
+bool quo_collection_check_write_headers(struct quo_parsed *ret, struct quo_problem *problem);
+/* Sets the consistency of a write whose options and headers are parsed. */
+bool quo_collection_set_write_consistency(struct quo_parsed *ret, struct quo_problem *problem);
 
 /* Parses where a page starts, how many items it has, and how it shows values. The only cursor that
  * it reads is a set's. */

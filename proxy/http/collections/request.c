@@ -103,8 +103,7 @@ static bool parse_read_request(struct quo_parsed *ret, struct quo_problem *probl
     return quo_request_set_scan_consistency(ret, problem);
 }
 
-/* Writes to timelines and sets take no conditions, and only appends take an Idempotency-Key. */
-static bool check_write_headers(struct quo_parsed *ret, struct quo_problem *problem)
+bool quo_collection_check_write_headers(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const bool may_be_keyed = ret->route == QUO_ROUTE_TIMELINE;
 
@@ -119,20 +118,32 @@ static bool check_write_headers(struct quo_parsed *ret, struct quo_problem *prob
         return !ret->write.has_opid ||
                quo_idempotency_parse(ret->request, &ret->write.opid, problem);
     return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
-                    "The write has an Idempotency-Key, but writes to sets take none: to repeat "
-                    "one, send it again without.");
+                    "The write has an Idempotency-Key, but writes to %s take none: to repeat "
+                    "one, send it again without.",
+                    quo_route_collection_type(ret->route) == QUO_COLLECTION_SET ? "sets"
+                                                                                : "an entry");
+}
+
+bool quo_collection_set_write_consistency(struct quo_parsed *ret, struct quo_problem *problem)
+{
+    char why[256];
+
+    if (quo_consistency_resolve(ret->ns, &ret->ask, true, &ret->consistency, why, sizeof why) ==
+        QUO_OK)
+        return quo_kinds_check_level_fallback(ret, problem);
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
 static bool parse_write_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
     const unsigned id = ret->route == QUO_ROUTE_TIMELINE ? QUO_PARAMETER_BIT(ID) : 0;
-    char why[256];
 
     if (!quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD | id,
                          &query, problem) ||
         !quo_request_parse_entry_id(&query, QUO_PARAMETER_ID, &ret->entry, problem) ||
-        !quo_request_parse_options(&query, ret, problem) || !check_write_headers(ret, problem) ||
+        !quo_request_parse_options(&query, ret, problem) ||
+        !quo_collection_check_write_headers(ret, problem) ||
         !quo_body_check_headers_and_size(ret, problem))
         return false;
     if ((ret->route == QUO_ROUTE_SET_ADD || ret->route == QUO_ROUTE_SET_REMOVE) &&
@@ -142,20 +153,22 @@ static bool parse_write_request(struct quo_parsed *ret, struct quo_problem *prob
         return false;
     if (ret->write.has_opid)
         ret->write.digest = quo_idempotency_digest(ret, ret->request->body);
-    if (quo_consistency_resolve(ret->ns, &ret->ask, true, &ret->consistency, why, sizeof why) ==
-        QUO_OK)
-        return quo_kinds_check_level_fallback(ret, problem);
-    return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
+    return quo_collection_set_write_consistency(ret, problem);
 }
 
-bool quo_collection_request_parse(struct quo_parsed *ret, struct quo_problem *problem)
+bool quo_collection_parse_path(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (!quo_request_find_namespace(ret, problem) || !quo_collection_check_kind(ret, problem) ||
         !quo_request_parse_key(ret, problem) || !quo_request_check_name_length(ret, problem))
         return false;
-    if (ret->route == QUO_ROUTE_ENTRY && !parse_entry_id(ret->target.captures[2], ret, problem))
-        return false;
-    if (ret->route == QUO_ROUTE_ELEMENT && !parse_element(ret->target.captures[2], ret, problem))
+    if (ret->route == QUO_ROUTE_ENTRY || ret->route == QUO_ROUTE_COPY)
+        return parse_entry_id(ret->target.captures[2], ret, problem);
+    return ret->route != QUO_ROUTE_ELEMENT || parse_element(ret->target.captures[2], ret, problem);
+}
+
+bool quo_collection_request_parse(struct quo_parsed *ret, struct quo_problem *problem)
+{
+    if (!quo_collection_parse_path(ret, problem))
         return false;
     return quo_method_is_write(ret->method) ? parse_write_request(ret, problem)
                                             : parse_read_request(ret, problem);

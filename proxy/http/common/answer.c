@@ -7,7 +7,6 @@
 #include "proxy/http/syntax/etag.h"
 #include "proxy/text/digits.h"
 
-#define TIMING_MAX 96u
 #define RELATION ">; rel=\"/rels/operation\""
 
 /* Returns room in answer->text for a value of at most `size` bytes. */
@@ -42,16 +41,31 @@ static char *put_timing_metric(char *out, const char *metric, size_t metric_len,
     return out + metric_len + quo_put_thousandths(out + metric_len, us);
 }
 
-void quo_answer_add_server_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
-                                  const uint64_t *quorum_us)
+size_t quo_server_timing_format(const struct quo_answer_facts *facts, const uint64_t *quorum_us,
+                                char out[QUO_TIMING_MAX])
 {
-    static const char total[] = "total;dur=", quorum[] = ", quorum;dur=";
-    char *out = reserve_header_value(answer, TIMING_MAX);
+    static const char total[] = "total;dur=", quorum[] = ", quorum;dur=", node[] = ", node;dur=",
+                      name[] = ";desc=\"";
     char *end = put_timing_metric(out, total, sizeof total - 1, facts->total_us);
 
     if (quorum_us != NULL)
         end = put_timing_metric(end, quorum, sizeof quorum - 1, *quorum_us);
-    add_header_with_reserved_value(answer, "server-timing", (size_t)(end - out));
+    if (facts->node != NULL) {
+        end = put_timing_metric(end, node, sizeof node - 1, facts->node_us);
+        memcpy(end, name, sizeof name - 1);
+        end = stpcpy(end + sizeof name - 1, facts->node);
+        *end++ = '"';
+    }
+    return (size_t)(end - out);
+}
+
+void quo_answer_add_server_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
+                                  const uint64_t *quorum_us)
+{
+    char *out = reserve_header_value(answer, QUO_TIMING_MAX);
+
+    add_header_with_reserved_value(answer, "server-timing",
+                                   quo_server_timing_format(facts, quorum_us, out));
 }
 
 void quo_answer_add_cache_control(struct quo_answer *answer)

@@ -35,6 +35,10 @@ struct quo_answer {
 struct quo_answer_facts {
     const char *request_id;
     uint64_t total_us;
+    /* The name of the node that the request has waited for longest, or NULL. It is set only for
+     * requests that get a receipt, because no others may learn names. */
+    const char *node;
+    uint64_t node_us;
     uint32_t line; /* The line of an atomic batch that is meant, from 1, or 0 for none. */
 };
 
@@ -52,8 +56,8 @@ struct quo_operation {
     bool is_restore;                   /* The request is an append with an id. */
     struct quo_slice element;          /* Only for the route ELEMENT. */
     enum quo_condition_type condition; /* Only for writes. */
-    uint64_t bytes_held; /* The namespace's space if the write only replays; else 0. */
-    bool has_weak_tag;   /* If-Match lists a weak tag. */
+    uint64_t bytes_held;               /* The namespace's space if it exceeds its quota; else 0. */
+    bool has_weak_tag;                 /* If-Match lists a weak tag. */
     bool prefers_representation;
     bool numbers_are_text;                 /* A counter's numbers are shown as strings. */
     struct quo_operation_id id;            /* Only for OPERATION and RESOLVE. */
@@ -64,9 +68,10 @@ struct quo_operation {
     bool wants_bytes;                      /* Only for listings and TIMELINE. */
     bool wants_lines;                      /* Only for LIST. */
     struct quo_list_partitions partitions; /* Only for LIST. */
+    struct quo_slice until;                /* LIST ends before this key, unless it is empty. */
 };
 
-/* Copies what the response will need. `if_match`, `if_none_match` and `key` stay empty. */
+/* Copies what the response will need. The slices stay empty. */
 struct quo_operation quo_operation_from_parsed(const struct quo_parsed *parsed);
 
 /* Returns whether the result of a read, FOUND or ABSENT, differs from what the client has. It does
@@ -147,7 +152,11 @@ static inline void quo_answer_add_borrowed_header(struct quo_answer *answer, con
 }
 
 void quo_answer_add_header_copy(struct quo_answer *answer, const char *name, const char *value);
-/* Adds Server-Timing (W3C), in milliseconds. `quorum_us` is NULL if no replica was asked. */
+#define QUO_TIMING_MAX (128u + QUO_NAME_MAX)
+/* Writes the value of Server-Timing (W3C), in milliseconds, and returns its length. `quorum_us` is
+ * NULL if no replica was asked. */
+size_t quo_server_timing_format(const struct quo_answer_facts *facts, const uint64_t *quorum_us,
+                                char out[QUO_TIMING_MAX]);
 void quo_answer_add_server_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
                                   const uint64_t *quorum_us);
 /* Adds Cache-Control, which makes caches revalidate: only the replicas know whether a copy is still

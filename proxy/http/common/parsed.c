@@ -83,9 +83,18 @@ static bool writes_whole_value(const struct quo_parsed *parsed)
            (parsed->route == QUO_ROUTE_TIMELINE && parsed->method == QUO_METHOD_POST);
 }
 
+static bool is_edit(const struct quo_parsed *parsed)
+{
+    return parsed->route == QUO_ROUTE_ENTRY && parsed->method == QUO_METHOD_PUT;
+}
+
 /* Only a value that is written has a time to live. */
 static bool check_ttl(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
+    if (is_edit(parsed) &&
+        (parsed->ask.ttl_ms != 0 || parsed->ask.never_expires || parsed->ask.expires_ms != 0))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "An entry keeps its expiry when it is edited: leave out ttl and expires.");
     if (parsed->ask.never_expires && !writes_whole_value(parsed))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "ttl=none is only for PUT, and for appending to a timeline.");
@@ -155,6 +164,13 @@ bool quo_request_set_scan_consistency(struct quo_parsed *parsed, struct quo_prob
            QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
+void quo_consistency_deduct_wait(struct quo_consistency *want, uint64_t waited_us)
+{
+    want->timeout_ms -= (uint32_t)QUO_MIN(waited_us / 1000, want->timeout_ms - QUO_TIMEOUT_MIN_MS);
+    if (want->within_ms >= want->timeout_ms)
+        want->within_ms = (want->timeout_ms + 1) / 2;
+}
+
 bool quo_request_resolve_expiry_and_age(struct quo_parsed *parsed, uint64_t now_ms,
                                         struct quo_problem *problem)
 {
@@ -165,7 +181,7 @@ bool quo_request_resolve_expiry_and_age(struct quo_parsed *parsed, uint64_t now_
         parsed->operation.is_old =
             (parsed->operation.since >> 16) + 2 * quo_ring_keyed_ms(parsed->ns->retention_s) <
             now_ms;
-    if (parsed->route == QUO_ROUTE_TIMELINE &&
+    if ((parsed->route == QUO_ROUTE_TIMELINE || parsed->route == QUO_ROUTE_COPY) &&
         quo_version_ms(parsed->entry.version) > now_ms + QUO_SKEW_MAX_MS)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "The time of this id is still to come: id is for entries that existed "
@@ -194,15 +210,17 @@ bool quo_request_resolve_expiry_and_age(struct quo_parsed *parsed, uint64_t now_
 
 bool quo_request_check_quota(struct quo_parsed *parsed, uint64_t bytes, struct quo_problem *problem)
 {
-    const bool adds_data = writes_whole_value(parsed) || parsed->method == QUO_METHOD_PATCH ||
-                           parsed->route == QUO_ROUTE_ADD || parsed->route == QUO_ROUTE_SET_ADD;
+    const bool is_copy = parsed->route == QUO_ROUTE_COPY && parsed->method == QUO_METHOD_POST;
+    const bool adds_data = writes_whole_value(parsed) || is_edit(parsed) || is_copy ||
+                           parsed->method == QUO_METHOD_PATCH || parsed->route == QUO_ROUTE_ADD ||
+                           parsed->route == QUO_ROUTE_SET_ADD;
 
     if (!adds_data || bytes < parsed->ns->bytes_max)
         return true;
     parsed->write.only_replays = parsed->write.has_opid;
     parsed->bytes_held = bytes;
     quo_problem_quota(problem, parsed->ns, bytes);
-    return parsed->write.only_replays;
+    return parsed->write.only_replays || is_copy;
 }
 
 static enum quo_request_type service_request_type(const struct quo_parsed *parsed)
@@ -265,7 +283,7 @@ static bool parse_content_type(struct quo_parsed *ret, struct quo_problem *probl
                                  type->value.len, QUO_CONTENT_TYPE_MAX);
     if (!is_valid_header_value(type->value))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Content-Type holds a control character.");
-    if (ret->route == QUO_ROUTE_TIMELINE && !quo_utf8_is_valid(type->value))
+    if ((ret->route == QUO_ROUTE_TIMELINE || is_edit(ret)) && !quo_utf8_is_valid(type->value))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
                         "Content-Type holds bytes that are not UTF-8, and pages of the timeline "
                         "show it as text.");

@@ -165,12 +165,9 @@ static size_t append_name(const struct quo_map *map, const bool *suspects, int n
 size_t quo_waited_for(const struct quo_receipt *receipt, const struct quo_map *map,
                       const bool *suspects, char out[QUO_WAITED_MAX])
 {
-    const size_t replies = QUO_MIN(receipt->replies, QUO_COUNT(receipt->answered));
     size_t len = 0;
 
     for (uint8_t i = 0; i < receipt->missing_count; i++)
         len = append_name(map, suspects, receipt->missing[i], len, out);
-    if (receipt->missing_count == 0 && replies > 0)
-        len = append_name(map, suspects, node_of(receipt, replies - 1, map), len, out);
-    return len;
+    return len > 0 ? len : append_name(map, suspects, receipt->waited.node - 1, 0, out);
 }

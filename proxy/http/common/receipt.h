@@ -23,7 +23,7 @@ size_t quo_receipt_format(const struct quo_response *response, const struct quo_
 #define QUO_WAITED_MAX 512u
 
 /* Writes the names of the replicas that the answer waited for: those that did not answer, if it
- * says so, otherwise the one that answered last. It names only `suspects`, by index in the map.
+ * names any, otherwise the one that took longest. It names only `suspects`, by index in the map.
  * Returns their length; 0: nobody was. */
 size_t quo_waited_for(const struct quo_receipt *receipt, const struct quo_map *map,
                       const bool *suspects, char out[QUO_WAITED_MAX]);

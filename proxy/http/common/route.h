@@ -49,6 +49,8 @@ struct quo_target {
 
 /* Returns QUO_METHOD_OTHER for an unknown name. */
 enum quo_method quo_method_parse(struct quo_slice name);
+/* Returns "OTHER" unless it is exactly one known method. */
+const char *quo_method_name(enum quo_method method);
 
 static inline bool quo_method_is_write(enum quo_method method)
 {
@@ -82,6 +84,10 @@ bool quo_route_reads_query(enum quo_route route);
 
 /* Returns whether the route's path contains a key. Requires a route other than NONE. */
 bool quo_route_has_key(enum quo_route route);
+
+/* Returns the path as routes.def has it, with {key} and the like. Requires a route other than NONE.
+ */
+const char *quo_route_pattern(enum quo_route route);
 
 /* Requires a route other than NONE. */
 enum quo_route_access quo_route_access(enum quo_route route);

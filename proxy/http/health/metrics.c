@@ -12,6 +12,9 @@
 
 static const char *const op_names[2] = {"read", "write"};
 
+static const char *const client_op_names[QUO_CLIENT_OP_COUNT] = {NULL, "read", "write", "listing",
+                                                                 "transaction"};
+
 /* Indexed by enum quo_verdict. */
 static const char *const verdict_names[] = {NULL,      "found",       "absent",
                                             "written", "unavailable", "timeout",
@@ -85,6 +88,53 @@ static void add_latency_histograms(const struct quo_http_sources *sources, struc
             snprintf(labels, sizeof labels, "op=\"%s\",level=\"%s\"", op_names[op],
                      quo_level_name((enum quo_level)level));
             quo_metric_histogram(text, name, labels, histograms, sources->loops);
+        }
+    }
+}
+
+static void add_client_latency_histograms(const struct quo_http_sources *sources,
+                                          struct quo_text *text)
+{
+    const char *name = "quo_client_request_duration_seconds";
+    const struct quo_histogram *histograms[QUO_LOOPS_MAX];
+    char labels[64];
+
+    quo_metric_head(
+        text, name, "histogram",
+        "Time from the arrival of a client's read, write, listing or transaction to its "
+        "answer, by the level that it asked for; without those that wait for a change.");
+    for (int op = QUO_CLIENT_OP_READ; op < QUO_CLIENT_OP_COUNT; op++) {
+        for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_ALL; level++) {
+            if (op == QUO_CLIENT_OP_TRANSACTION && level != QUO_LEVEL_STRONG)
+                continue;
+            for (uint32_t i = 0; i < sources->loops; i++)
+                histograms[i] = &sources->at[i].http->client_latency[op][level];
+            snprintf(labels, sizeof labels, "op=\"%s\",level=\"%s\"", client_op_names[op],
+                     quo_level_name((enum quo_level)level));
+            quo_metric_histogram(text, name, labels, histograms, sources->loops);
+        }
+    }
+}
+
+static void add_client_answer_counters(const struct quo_http_sources *sources,
+                                       struct quo_text *text)
+{
+    const char *name = "quo_client_requests_total";
+    char labels[64];
+
+    quo_metric_head(
+        text, name, "counter",
+        "Reads, writes, listings and transactions that clients sent, by the status code "
+        "of the answer. Each line of a batch counts, unless that is a transaction.");
+    for (int op = QUO_CLIENT_OP_READ; op < QUO_CLIENT_OP_COUNT; op++) {
+        for (int status = 200; status < 600; status++) {
+            const uint64_t count =
+                sum_counter_over_loops(sources, HTTP(client_answers[op]), (size_t)status);
+
+            if (count == 0 && status != 200)
+                continue;
+            snprintf(labels, sizeof labels, "op=\"%s\",code=\"%d\"", client_op_names[op], status);
+            quo_metric_value(text, name, labels, count);
         }
     }
 }
@@ -469,6 +519,8 @@ void quo_http_render_metrics(const struct quo_http_sources *sources, const struc
                              struct quo_env *env, struct quo_text *text)
 {
     add_build_info(sources, text);
+    add_client_latency_histograms(sources, text);
+    add_client_answer_counters(sources, text);
     add_latency_histograms(sources, text);
     add_request_verdict_counters(sources, text);
     add_level_fallback_counters(sources, text);

@@ -85,6 +85,23 @@ static void add_bytes_gauge(const struct quo_usages *usages, const struct quo_ma
     }
 }
 
+static void add_closed_gauge(const struct quo_map *map, struct quo_text *text)
+{
+    char labels[QUO_NAME_MAX + sizeof "namespace=\"\",by=\"restore\""];
+
+    quo_metric_head(text, "quo_namespace_closed", "gauge",
+                    "Whether a restore or a mirror has closed the namespace, or a prefix of it.");
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        const struct quo_namespace *ns = &map->namespaces[i];
+        const struct quo_closing *closing = quo_closings_find_closed(&map->closings, ns->id);
+        if (closing == NULL || quo_namespace_is_hidden(ns))
+            continue;
+        snprintf(labels, sizeof labels, "namespace=\"%s\",by=\"%s\"", ns->name,
+                 quo_closing_is_mirror(closing) ? "mirror" : "restore");
+        quo_metric_value(text, "quo_namespace_closed", labels, 1);
+    }
+}
+
 void quo_usages_render_metrics(const struct quo_usages *usages, const struct quo_map *map,
                                struct quo_text *text)
 {
@@ -92,4 +109,5 @@ void quo_usages_render_metrics(const struct quo_usages *usages, const struct quo
                     "Bytes of one copy of the namespace's data, before compression.", text);
     add_bytes_gauge(NULL, map, "quo_namespace_bytes_max", "The namespace's quota, if it has one.",
                     text);
+    add_closed_gauge(map, text);
 }

@@ -139,11 +139,19 @@ static struct story outcome_from_record(const struct quo_answer_case *of)
     struct quo_ring_entry entry = {0};
     struct story ret = {0};
 
+    const uint64_t restored_ms =
+        quo_closings_look_up(&of->map->closings, operation->ns->id, operation->key).restored_ms;
+
+    if (operation->id.is_blind &&
+        quo_closed_may_have_undone(restored_ms, operation->id.version.hlc))
+        return (struct story){.state = QUO_OPERATION_EXPIRED};
     if (operation->id.is_blind)
         return outcome_of_blind_write(record, operation->id.version);
     ret.state = quo_change_state(record, &operation->id.opid, operation->id.since,
                                  operation->ns->retention_s, &entry);
     if (ret.state == QUO_OPERATION_IN_FLIGHT && is_write_certainly_over(&operation->id, record))
+        ret.state = QUO_OPERATION_EXPIRED;
+    if (ret.state == QUO_OPERATION_APPLIED && quo_closed_may_have_undone(restored_ms, entry.at.hlc))
         ret.state = QUO_OPERATION_EXPIRED;
     ret.has_code = ret.state == QUO_OPERATION_APPLIED || ret.state == QUO_OPERATION_NOT_APPLIED;
     ret.code = entry.code;

@@ -10,6 +10,7 @@
 
 enum replica_state {
     STATE_NEWEST,
+    STATE_UNCERTAIN,
     STATE_DELETED,
     STATE_EXPIRED,
     STATE_ABSENT,
@@ -25,6 +26,7 @@ static const struct {
     const char *name, *many, *one;
 } states[STATE_COUNT] = {
     [STATE_NEWEST] = {"newest", "have the newest value", "has the newest value"},
+    [STATE_UNCERTAIN] = {"uncertain", "have a value", "has a value"},
     [STATE_DELETED] = {"deleted", "have the delete", "has the delete"},
     [STATE_EXPIRED] = {"expired", "have the value, which has expired",
                        "has the value, which has expired"},
@@ -193,7 +195,9 @@ struct findings {
     enum replica_state of[QUO_MEMBERS_MAX];
     uint8_t counts[STATE_COUNT];
     enum replica_state best; /* The state of the newest record. */
-    uint8_t agree;           /* The replicas that would answer a read as the newest does. */
+    bool hears_few; /* Those that are silent or refuse could have taken a newer write by themselves.
+                     */
+    uint8_t agree;  /* The replicas that would answer a read as the newest does. */
 };
 
 static struct findings classify_replicas(const struct quo_key_replicas *replicas, uint64_t now_ms)
@@ -206,6 +210,14 @@ static struct findings classify_replicas(const struct quo_key_replicas *replicas
     for (uint8_t i = 0; i < replicas->count; i++) {
         ret.of[i] = classify_replica(&replicas->of[i], newest, now_ms);
         ret.counts[ret.of[i]]++;
+    }
+    ret.hears_few = 2 * (ret.counts[STATE_SILENT] + ret.counts[STATE_REFUSED]) > replicas->count;
+    if (ret.hears_few && ret.best == STATE_NEWEST) {
+        for (uint8_t i = 0; i < replicas->count; i++)
+            ret.of[i] = ret.of[i] == STATE_NEWEST ? STATE_UNCERTAIN : ret.of[i];
+        ret.best = STATE_UNCERTAIN;
+        ret.counts[STATE_UNCERTAIN] = ret.counts[STATE_NEWEST];
+        ret.counts[STATE_NEWEST] = 0;
     }
     ret.agree = ret.counts[ret.best];
     if (ret.best == STATE_DELETED || ret.best == STATE_EXPIRED)
@@ -266,6 +278,8 @@ static void write_summary_sentence(struct quo_text *sentence,
                             (found->best == STATE_NEWEST ? found->counts[STATE_ABSENT] : 0u);
     if (others > 0)
         quo_text_add(sentence, " A read at level eventual may show that.");
+    if (found->hears_few)
+        quo_text_add(sentence, " Most replicas were not heard, and may have something newer.");
 }
 
 /* Writes the details of the value, if they are known. */

@@ -23,6 +23,7 @@ struct quo_http_request {
     struct quo_slice body;
     const struct quo_origins *origins; /* whose pages may use the API; NULL: its own alone */
     struct quo_period period;          /* of the batch, if the request is one of its lines */
+    uint64_t pass;                     /* A line inherits the Quorate-Closing of its batch. */
     bool is_line_of_browser;           /* It is a line of a batch that came with an Origin. */
 };
 

@@ -88,6 +88,7 @@ void quo_blind_end_turn(struct quo_service *service, struct quo_op *op)
 
     for (struct quo_op *skipped = first_of(op); skipped != op; skipped = next) {
         next = skipped->sequence.later;
+        skipped->stopwatch.longest = op->stopwatch.longest;
         answer_skipped(service, skipped, quo_coordinator_outcome(&op->coordinator));
     }
     next = op->sequence.later;

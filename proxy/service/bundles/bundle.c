@@ -3,6 +3,7 @@
 #include "proxy/service/apply.h"
 #include "proxy/service/deliver.h"
 #include "proxy/service/drive.h"
+#include "proxy/service/forward/forward.h"
 #include "quorate/testpoints.h"
 
 /*
@@ -39,23 +40,28 @@ struct quo_version quo_bundle_first_ballot_of(const struct quo_op *write)
 
 /* Gathering */
 
-static bool may_join_bundle(const struct quo_op *write, const struct quo_op *first, uint64_t now_us)
+static bool may_join_bundle(const struct quo_service *service, const struct quo_op *write,
+                            const struct quo_op *first, uint64_t now_us)
 {
+    if (quo_op_is_read(write) && !quo_handed_may_bundle_read(service, write))
+        return false;
     return !write->is_started && !quo_op_is_of_batch(write) && write->type != QUO_REQUEST_RESOLVE &&
            !write->consensus.bundled.is_left_alone && !quo_op_was_sent(write) &&
            write->want.fallback == 0 && !quo_op_has_period(write) &&
            write->want.r == first->want.r && write->want.w == first->want.w &&
-           now_us < deadline_us_of(write);
+           (write->mark == first->mark || quo_op_is_read(write)) && now_us < deadline_us_of(write);
 }
 
-static uint8_t count_joinable_writes(const struct quo_op *first, uint64_t now_us)
+static uint8_t count_joinable_writes(const struct quo_service *service, const struct quo_op *first,
+                                     uint64_t now_us)
 {
     const struct quo_op *next = first->consensus.turn.first;
     uint8_t count = 1;
 
-    if (!may_join_bundle(first, first, now_us))
+    if (!may_join_bundle(service, first, first, now_us))
         return 0;
-    for (; next != NULL && count < QUO_BUNDLE_MAX && may_join_bundle(next, first, now_us); count++)
+    for (; next != NULL && count < QUO_BUNDLE_MAX && may_join_bundle(service, next, first, now_us);
+         count++)
         next = next->consensus.turn.next;
     return count;
 }
@@ -82,6 +88,7 @@ static struct quo_op *make_bundle(struct quo_service *service, const struct quo_
     bundle->partition = first->partition;
     bundle->started_us = first->started_us;
     bundle->want = first->want;
+    bundle->mark = first->mark;
     bundle->consensus.settled_ms = service->settled.ms;
     bundle->consensus.clock_node = service->clock.node;
     const uint64_t now = quo_tick(service, QUO_VERSION_NONE).hlc;
@@ -95,21 +102,37 @@ static struct quo_op *make_bundle(struct quo_service *service, const struct quo_
 
 /* Raises the bundle's ballot above whatever the write's own must be above, and shortens its
  * deadline to the write's [Z2]. */
-static void add_write_to_bundle(struct quo_service *service, struct quo_op *bundle,
-                                struct quo_op *write)
+static void fit_bundle_to_write(struct quo_op *bundle, const struct quo_op *write, bool is_first)
 {
     if (!QUO_MUTANT(BUNDLE_BELOW_SESSION))
         bundle->above = QUO_MAX(bundle->above, write->above);
     if (write->consensus.origin.is_set)
         bundle->above =
             QUO_MAX(bundle->above, QUO_MAX(write->consensus.origin.first.hlc, write->write.since));
-    if (deadline_us_of(write) < deadline_us_of(bundle) && !QUO_MUTANT(BUNDLE_OUTLIVES_WRITE)) {
+    if (is_first ||
+        (deadline_us_of(write) < deadline_us_of(bundle) && !QUO_MUTANT(BUNDLE_OUTLIVES_WRITE))) {
         bundle->started_us = write->started_us;
         bundle->want.timeout_ms = write->want.timeout_ms;
     }
-    bundle->consensus.bundle.count++;
     bundle->consensus.bundle.keyed += has_idempotency_key(write);
-    quo_deadlines_set(&service->deadlines, write, UINT64_MAX);
+}
+
+/* A read that is answered late does no harm, but its short time could cost the writes their outcome
+ * [P19]. */
+static void add_writes_to_bundle(struct quo_service *service, struct quo_op *bundle, uint8_t count)
+{
+    struct quo_op *write = bundle->consensus.turn.first;
+    bool has_write = false;
+
+    for (; bundle->consensus.bundle.count < count; write = write->consensus.turn.next) {
+        if (!quo_op_is_read(write) || QUO_MUTANT(READ_ENDS_BUNDLE)) {
+            fit_bundle_to_write(bundle, write, !has_write);
+            has_write = true;
+        }
+        bundle->consensus.bundle.count++;
+        quo_deadlines_set(&service->deadlines, write, UINT64_MAX);
+    }
+    bundle->consensus.bundle.has_only_reads = !has_write;
 }
 
 struct quo_op *quo_bundle_gather_writes(struct quo_service *service, struct quo_op *first)
@@ -121,15 +144,13 @@ struct quo_op *quo_bundle_gather_writes(struct quo_service *service, struct quo_
     /* A write that is about to time out would end the bundle for all others [P13]. */
     if (quo_liveness_has_zone(&service->liveness))
         quo_drive_plan_of(service, first, &plan);
-    const uint8_t count =
-        count_joinable_writes(first, quo_mono_us(service->env) + 2 * (uint64_t)plan.far_us);
+    const uint8_t count = count_joinable_writes(
+        service, first, quo_mono_us(service->env) + 2 * (uint64_t)plan.far_us);
     struct quo_op *bundle = count > 1 ? make_bundle(service, first) : NULL;
     if (bundle == NULL)
         return first;
     quo_queue_lead(&service->queue, bundle, first);
-    for (struct quo_op *write = first; bundle->consensus.bundle.count < count;
-         write = write->consensus.turn.next)
-        add_write_to_bundle(service, bundle, write);
+    add_writes_to_bundle(service, bundle, count);
     return bundle;
 }
 
@@ -180,16 +201,29 @@ static struct quo_change_context make_write_context(const struct deciding *d,
     return context;
 }
 
+/* A read is shown the record as the writes before it have left it, with any intent. */
+static enum quo_decision apply_one(const struct deciding *d, struct quo_op *write,
+                                   const struct quo_change_context *context,
+                                   struct quo_record *ret_made)
+{
+    if (quo_op_is_read(write)) {
+        quo_change_identity(d->base, context->ballot, ret_made);
+        write->result = (struct quo_change_result){.code = QUO_CHANGE_DONE};
+        return QUO_DECISION_KEEP;
+    }
+    write->write.since = QUO_MIN(write->write.since, context->ballot.hlc);
+    return quo_change_apply(d->service->changer, &write->write,
+                            QUO_MUTANT(BUNDLE_SEES_BASE) ? d->found : d->base, context, ret_made,
+                            &write->result);
+}
+
 /* Returns WRITE once decided, RECALL if it needs notes first, UNPROVABLE if it must run alone. */
 static enum quo_decision evaluate_one_write(struct deciding *d, struct quo_op *write)
 {
     const struct quo_change_context context = make_write_context(d, write);
     struct quo_record made;
 
-    write->write.since = QUO_MIN(write->write.since, context.ballot.hlc);
-    const enum quo_decision decision = quo_change_apply(
-        d->service->changer, &write->write, QUO_MUTANT(BUNDLE_SEES_BASE) ? d->found : d->base,
-        &context, &made, &write->result);
+    const enum quo_decision decision = apply_one(d, write, &context, &made);
     if (decision == QUO_DECISION_RECALL)
         return decision;
     if (!is_result_final(decision, &write->result) || !quo_apply_keep(d->service, write, &made))
@@ -364,8 +398,15 @@ static void answer_first_write(struct quo_service *service, struct quo_op *bundl
     QUO_INVARIANT(quo_record_peek(write->part[QUO_OP_RECORD], &own, &flags) == QUO_OK);
     if (quo_version_compare(own, outcome.receipt.version) < 0)
         outcome.receipt.version = own;
+    if (quo_op_is_read(write)) {
+        QUO_PROBE(READ_BUNDLED);
+        outcome.verdict =
+            (flags & QUO_RECORD_TOMBSTONE) != 0 ? QUO_VERDICT_ABSENT : QUO_VERDICT_FOUND;
+        outcome.effect = QUO_NOT_APPLIED;
+    }
     outcome.restarts = 0;
     outcome.receipt.level = write->want.level;
+    outcome.receipt.waited = bundle->stopwatch.longest;
     write->consensus.is_warm = bundle->consensus.is_warm;
     write->consensus.has_prepared = bundle->consensus.has_prepared;
     quo_deliver(service, write, &outcome, write->part[QUO_OP_RECORD]);
@@ -381,7 +422,7 @@ static void note_contention(struct quo_service *service, const struct quo_op *bu
 
     quo_count(&service->stats.preemptions, rmw->preempted);
     quo_count(&service->stats.restarts, rmw->outcome.restarts);
-    if (quo_rmw_is_contended(rmw))
+    if (quo_rmw_is_contended(rmw) && !bundle->consensus.bundle.has_only_reads)
         quo_contended_mark(&service->contended, bundle->consensus.name.hash,
                            quo_mono_us(service->env));
 }

@@ -3,7 +3,7 @@
  *
  * The bundle is an unkeyed operation of its own, at the head of the key's queue. Its change applies
  * its writes one after the other. They stay in the queue, and have neither coordinator nor deadline
- * until the bundle ends.
+ * until the bundle ends. Forwarded reads join it too, as writes that change nothing.
  */
 #ifndef QUORATE_SERVICE_BUNDLES_BUNDLE_H
 #define QUORATE_SERVICE_BUNDLES_BUNDLE_H

@@ -31,7 +31,7 @@ void quo_forward_encode_write(const struct quo_write *write,
     for (uint8_t i = 0; i < write->tag_count; i++)
         quo_version_encode(write->tags[i], scratch + i * QUO_VERSION_SIZE);
     ret->tags = quo_slice(scratch, (size_t)write->tag_count * QUO_VERSION_SIZE);
-    ret->flags |= (uint8_t)((write->has_min ? QUO_FORWARD_HAS_MIN : 0) |
+    ret->flags |= (uint8_t)(QUO_FORWARD_WANTS_WAITED | (write->has_min ? QUO_FORWARD_HAS_MIN : 0) |
                             (write->has_max ? QUO_FORWARD_HAS_MAX : 0) |
                             (write->ends_ms != 0 ? QUO_FORWARD_ENDS : 0));
     ret->condition = (uint8_t)write->condition;

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "proxy/service/send.h"
 #include "proxy/service/state.h"
 
 enum quo_status quo_hinter_init(struct quo_service *service)
@@ -55,13 +56,13 @@ static bool send_to(struct quo_service *service, const struct quo_op *op, uint16
                     uint8_t member, uint64_t id, struct quo_slice record)
 {
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
-    uint8_t entry[QUO_ENTRY_SIZE_MAX];
+    uint8_t entry[QUO_MARKED_ENTRY_SIZE_MAX];
     struct quo_msg_hint hint = {
         .target = plan->replica[member],
         .partition = op->partition,
         .ns = op->ns,
         .kind = (uint8_t)plan->kind,
-        .entry = quo_entry_encode_to_slice(&plan->entry, entry),
+        .entry = quo_send_marked_entry(op, &plan->entry, entry),
         .key = op->part[QUO_OP_KEY],
         .record = record,
     };

@@ -4,8 +4,8 @@
 #ifndef QUORATE_SERVICE_SNAPSHOTS_KNOWN_H
 #define QUORATE_SERVICE_SNAPSHOTS_KNOWN_H
 
-#include "proxy/coordinator/plan.h"
 #include "proxy/coordinator/read_set.h"
+#include "proxy/coordinator/snapshot_choice.h"
 #include "proxy/service/nodes/survey.h"
 
 struct quo_known_snapshot {
@@ -46,6 +46,13 @@ static inline enum quo_verdict quo_snapshot_verdict_of_status(enum quo_status st
 enum quo_status quo_snapshot_make_read_plan(struct quo_service *service, uint16_t partition,
                                             const struct quo_read_set_row *row,
                                             const struct quo_namespace *ns, struct quo_plan *ret);
+
+/* Returns the replicas that decided the partition's writes, among those of such a plan. */
+struct quo_snapshot_quorum quo_snapshot_find_quorum(const struct quo_service *service,
+                                                    uint16_t partition,
+                                                    const struct quo_read_set_row *row,
+                                                    const struct quo_plan *plan,
+                                                    const struct quo_namespace *ns);
 
 /* Marks the nodes that the read set counts in any partition of the namespace. Requires that
  * quo_snapshot_find_read_set has the snapshot, and fails as quo_snapshot_make_read_plan does. */

@@ -70,7 +70,8 @@ static void flush_change_lines_to_group(struct quo_line_writer *w)
     w->changes->committed += w->count;
     quo_put_u64(key, w->changes->committed);
     quo_put_u32(entry, w->changes->boot);
-    quo_put_u32(entry + 4, (uint32_t)(quo_wall_ms(w->group->server->env) / 1000));
+    quo_put_u32(entry + QUO_CHANGES_SECONDS_AT,
+                (uint32_t)(quo_wall_ms(w->group->server->env) / 1000));
     quo_put_u16(entry + 8, w->count);
     quo_group_put(w->group, QUO_FAMILY_CHANGES, quo_slice(key, sizeof key),
                   quo_slice(entry, w->len));
@@ -143,6 +144,23 @@ static void clamp_loss_time_to_now(struct quo_server *server)
     changes->must_note = true;
 }
 
+static void put_off_blank_line(struct quo_changes *changes, uint64_t now_us)
+{
+    changes->blank_us = changes->quiet_us != 0 ? now_us + changes->quiet_us : 0;
+}
+
+static void add_blank_line_if_quiet(struct quo_line_writer *w, bool has_grown)
+{
+    if (has_grown) {
+        put_off_blank_line(w->changes, quo_mono_us(w->group->server->env));
+    } else if (w->changes->wants_blank) {
+        quo_changes_append_line(w, &(struct quo_line){.flags = 0});
+        flush_change_lines_to_group(w);
+        w->changes->blank_us = 0;
+    }
+    w->changes->wants_blank = false;
+}
+
 static void add_change_lines_to_group(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
@@ -160,6 +178,7 @@ static void add_change_lines_to_group(struct quo_group *group)
             append_record_change_lines(&w, at);
     quo_fills_add_lines(group, &w);
     flush_change_lines_to_group(&w);
+    add_blank_line_if_quiet(&w, changes->committed != changes->stored.number);
     clamp_loss_time_to_now(group->server);
     const bool has_boots = group->boots || (voting != NULL && voting->unstored);
     if (changes->must_note || has_boots || changes->committed >= changes->noted + NOTE_EVERY)
@@ -212,6 +231,7 @@ static void revert_failed_commit(struct quo_group *group)
     changes->due |= changes->committing;
     changes->committing = 0;
     changes->must_note = true;
+    put_off_blank_line(changes, quo_mono_us(group->server->env));
     quo_fills_end_commit(group->server, false);
     publish_last_change_line_number(group->server);
 }
@@ -227,11 +247,22 @@ void quo_changes_start_commit(struct quo_server *server)
 }
 
 /* Proxies get no answer until a gap is on disk, so it does not wait for other writes. */
-static void start_commit_for_gap(struct quo_server *server)
+static void start_commit_for_gap_or_blank(struct quo_server *server)
 {
-    const struct quo_changes *changes = &server->background->changes;
-    if (changes->due != 0 && changes->entry != NULL)
+    struct quo_changes *changes = &server->background->changes;
+    const bool is_quiet = changes->blank_us != 0 && quo_mono_us(server->env) >= changes->blank_us;
+    if (is_quiet) {
+        changes->wants_blank = true;
+        put_off_blank_line(changes, quo_mono_us(server->env)); /* The commit may not start. */
+    }
+    if ((changes->due != 0 || is_quiet) && changes->entry != NULL)
         quo_changes_start_commit(server);
+}
+
+static uint64_t find_blank_line_deadline(const struct quo_server *server)
+{
+    const uint64_t blank_us = server->background->changes.blank_us;
+    return blank_us != 0 ? blank_us : UINT64_MAX;
 }
 
 /* ---- gaps and breaks ---- */
@@ -345,6 +376,8 @@ static enum quo_status open_change_list(struct quo_server *server,
         return QUO_NO_MEMORY;
     quo_fills_follow_map(server, options->map);
     changes->boot = (uint32_t)quo_random(server->env);
+    changes->quiet_us = options->let_go_us;
+    put_off_blank_line(changes, quo_mono_us(server->env));
     changes->must_note = true;
     /* If META cannot be read, the list gets a break. */
     (void)quo_tasks_scan_meta_prefix(server, NOTE, load_list_checkpoint, &note);
@@ -385,6 +418,7 @@ const struct quo_node_task quo_changes_task = {
     .commit = add_change_lines_to_group,
     .on_disk = on_commit_group_stored,
     .lost = revert_failed_commit,
-    .turn = start_commit_for_gap,
+    .turn = start_commit_for_gap_or_blank,
+    .deadline = find_blank_line_deadline,
     .idle = has_no_read_running,
 };

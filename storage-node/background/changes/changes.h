@@ -44,6 +44,11 @@ struct quo_changes {
     uint64_t losses;    /* The next FORGOT says this, for quo_change_line_lost_replica_count. */
     uint64_t forgot_ms; /* When the node last lost its vote or got it back [Y9]. */
 
+    /* The engine never drops the last entry. So that no key stays there for good, a list that has
+     * not grown for `quiet_us` gets a blank line, which names nothing. */
+    uint64_t quiet_us, blank_us; /* The second says when that is due; both may be 0 for never. */
+    bool wants_blank;
+
     /* Where the list ended at the start, and in each of the last seconds that had a commit. */
     uint64_t at_start, mark_count, stored_us;
     struct {

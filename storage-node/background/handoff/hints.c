@@ -76,6 +76,10 @@ static enum quo_status admit(struct quo_server *server, struct quo_data_request 
         request->ns = quo_request_namespace(server, request->ns_id);
         status = quo_replica_kind(request->ns, request->kind, request->op);
     }
+    if (status == QUO_OK && !quo_request_is_in_its_partition(server, request))
+        status = QUO_BAD_KIND;
+    if (status == QUO_OK)
+        status = quo_request_check_mark(server, request);
     if (status == QUO_OK)
         status = quo_replica_skew(request->version, quo_wall_ms(server->env));
     return status;

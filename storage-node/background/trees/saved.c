@@ -159,6 +159,13 @@ static void save_oldest_dirty_trees(struct quo_group *group)
     saved->credit = QUO_MIN(saved->credit, 0);
 }
 
+static bool has_overdue_entries(const struct quo_server *server)
+{
+    const struct quo_saved *saved = &server->background->trees->saved;
+    return saved->coming.first < QUO_MIN(saved->overdue, saved->coming.next) &&
+           server->pause == QUO_OK && !server->draining;
+}
+
 void quo_saved_trees_write_in_group(struct quo_group *group)
 {
     struct quo_background *background = group->server->background;
@@ -172,9 +179,13 @@ void quo_saved_trees_write_in_group(struct quo_group *group)
         save_validity_mark(group);
     if (saved->lags)
         drop_stale_and_save_unsaved(group);
+    if (has_overdue_entries(group->server) && saved->changed_count > 0 &&
+        background->trees->partitions[saved->changed[saved->oldest]].since < saved->overdue)
+        saved->credit = (int64_t)UNSAVED_BYTES_MAX;
     save_oldest_dirty_trees(group);
     saved->credit += (int64_t)quo_journal_add_changes(group);
     quo_journal_trim(group);
+    saved->lags |= has_overdue_entries(group->server);
 }
 
 void quo_saved_trees_on_group_stored(struct quo_server *server)
@@ -237,10 +248,31 @@ uint64_t quo_saved_trees_deadline(const struct quo_server *server)
     return saved->stale_for > 0 && !server->draining ? server->probe_at_us : UINT64_MAX;
 }
 
+uint64_t quo_saved_trees_aging_deadline(const struct quo_server *server)
+{
+    const struct quo_saved *saved = &server->background->trees->saved;
+    return saved->let_go_us != 0 && saved->coming.first < saved->coming.next
+               ? saved->aged_us + saved->let_go_us
+               : UINT64_MAX;
+}
+
+static void age_journal(struct quo_server *server)
+{
+    struct quo_saved *saved = &server->background->trees->saved;
+    const uint64_t due_us = quo_saved_trees_aging_deadline(server);
+    if (due_us == UINT64_MAX || quo_mono_us(server->env) < due_us)
+        return;
+    saved->aged_us = quo_mono_us(server->env);
+    saved->overdue = saved->aging;
+    saved->aging = saved->stored.next;
+    saved->lags |= has_overdue_entries(server);
+}
+
 /* The mark is written only so that the group is not empty. */
 void quo_saved_trees_end_turn(struct quo_server *server)
 {
     struct quo_group *group = NULL;
+    age_journal(server);
     if (server->background->trees->saved.lags &&
         quo_mono_us(server->env) >= quo_saved_trees_deadline(server))
         group = quo_group_gather(server, MARK_LEN + MARK_VALUE_LEN);

@@ -48,6 +48,7 @@ static enum quo_status create_or_load_trees(struct quo_server *server,
         return QUO_NO_MEMORY;
     server->background->trees = trees;
     trees->partitions = calloc(server->partition_count, sizeof *trees->partitions);
+    trees->saved.let_go_us = options->let_go_us;
     trees->saved.changed = calloc(server->partition_count, sizeof *trees->saved.changed);
     trees->open_pages = calloc(server->partition_count, sizeof *trees->open_pages);
     if (trees->partitions == NULL || trees->saved.changed == NULL || trees->open_pages == NULL)
@@ -305,7 +306,9 @@ static uint64_t next_rebuild_or_save_us(const struct quo_server *server)
     if (quo_coverage_check_is_due(server))
         return 0;
     const bool scans = trees->wanted && !trees->rebuild.reading && !quo_tasks_must_stop(server);
-    return QUO_MIN(quo_saved_trees_deadline(server), scans ? trees->wake_us : UINT64_MAX);
+    const uint64_t save_us =
+        QUO_MIN(quo_saved_trees_deadline(server), quo_saved_trees_aging_deadline(server));
+    return QUO_MIN(save_us, scans ? trees->wake_us : UINT64_MAX);
 }
 
 const struct quo_node_task quo_trees_task = {

@@ -71,6 +71,9 @@ struct quo_saved {
     uint16_t *changed; /* a circular queue of partitions, by first change since they were saved */
     uint32_t oldest, changed_count;
     int64_t credit; /* bytes of trees that are due to be saved */
+    /* Entries of the journal may name deleted keys. So every `let_go_us`, those below `aging`
+     * become `overdue`, and are then removed even if no writes pay for that. */
+    uint64_t let_go_us, aged_us, aging, overdue;
     uint8_t scratch[QUO_TREES_SCRATCH];
 };
 
@@ -183,7 +186,9 @@ void quo_saved_trees_store_page_soon(struct quo_server *server, uint32_t partiti
 void quo_saved_trees_drop_partition(struct quo_server *server, uint32_t partition);
 /* Returns when trees need a commit of their own to be saved or deleted; UINT64_MAX for never. */
 uint64_t quo_saved_trees_deadline(const struct quo_server *server);
-/* Starts a group for that purpose, if one is due. */
+/* Returns when more entries of the journal become overdue; UINT64_MAX for never. */
+uint64_t quo_saved_trees_aging_deadline(const struct quo_server *server);
+/* Starts a group for either purpose, if one is due. */
 void quo_saved_trees_end_turn(struct quo_server *server);
 
 /* journal.c */

@@ -62,13 +62,15 @@ static bool wait_and_take_loads(struct quo_readers *readers, struct quo_load_lis
     return ret->count > 0;
 }
 
+/* `is_from_disk` is NULL if no reader has done them. */
 static void post_finished_loads(struct quo_readers *readers, struct quo_load_list *group,
-                                bool is_from_disk)
+                                const bool *is_from_disk)
 {
     pthread_mutex_lock(&readers->mutex);
     const bool is_first = readers->done.count == 0;
     move_loads_between_lists(group, group->count, &readers->done);
-    readers->is_from_disk = is_from_disk;
+    if (is_from_disk != NULL)
+        readers->is_from_disk = *is_from_disk;
     pthread_mutex_unlock(&readers->mutex);
     /* One message wakes the loop for all that is done by then. */
     if (is_first)
@@ -86,7 +88,7 @@ static void *run_reader_thread(void *context)
         const long before = device_reads;
         readers->serve(readers, group.first);
         device_reads = count_device_reads();
-        post_finished_loads(readers, &group, device_reads != before);
+        post_finished_loads(readers, &group, &(bool){device_reads != before});
     }
     return NULL;
 }
@@ -122,6 +124,20 @@ void quo_readers_stage_load(struct quo_readers *readers, struct quo_load *load)
 {
     load->engine = NULL;
     move_loads_between_lists(&(struct quo_load_list){load, load, 1}, 1, &readers->gathered);
+}
+
+void quo_readers_offer_staged_loads(struct quo_readers *readers,
+                                    bool (*serve)(void *context, struct quo_load *load),
+                                    void *context)
+{
+    struct quo_load_list staged = readers->gathered, done = {0};
+
+    readers->gathered = (struct quo_load_list){0};
+    while (staged.count > 0)
+        move_loads_between_lists(&staged, 1,
+                                 serve(context, staged.first) ? &done : &readers->gathered);
+    if (done.count > 0)
+        post_finished_loads(readers, &done, NULL);
 }
 
 void quo_readers_submit_staged_loads(struct quo_readers *readers)

@@ -47,6 +47,11 @@ void quo_readers_stop(struct quo_readers *readers);
 
 /* Keeps the load until quo_readers_submit_staged_loads(). */
 void quo_readers_stage_load(struct quo_readers *readers, struct quo_load *load);
+/* Offers each staged load to `serve`, on this thread. Those for which it returns true are finished
+ * as if a reader had done them, and the others stay. */
+void quo_readers_offer_staged_loads(struct quo_readers *readers,
+                                    bool (*serve)(void *context, struct quo_load *load),
+                                    void *context);
 void quo_readers_submit_staged_loads(struct quo_readers *readers);
 /* Returns the finished loads, linked through ->engine, or NULL if there are none. */
 struct quo_load *quo_readers_take_finished_loads(struct quo_readers *readers);

@@ -37,6 +37,7 @@ struct quo_reclaim {
     uint32_t next;  /* the account at which the current pass continues; 0 between passes */
     uint32_t share; /* this pass compacts spans of which 1/share is deleted */
     bool may_take_rest;
+    uint64_t requested_upto; /* The last call of quo_reclaim_request_tables() had this `last`. */
 };
 
 /* Requires an open database. `bell` is an eventfd, which is signalled when a step is needed sooner
@@ -59,6 +60,17 @@ void quo_reclaim_count_written_bytes(struct quo_reclaim *reclaim, uint64_t bytes
 /* The partition of this key is to be compacted now, whatever it costs. */
 void quo_reclaim_request_compaction(struct quo_reclaim *reclaim, enum quo_family family,
                                     struct quo_slice key);
+
+/* The next three are for the thread of quo_reclaim_compact_if_due(), and need an open database. */
+
+/* Returns the highest number that a table has, or 0. */
+uint64_t quo_reclaim_find_newest_table(const struct quo_database *database);
+/* Has the keys of all tables up to the number `last` compacted, except in the list of changes.
+ * Returns false once that is done, and none of these tables is left. */
+bool quo_reclaim_request_tables(struct quo_reclaim *reclaim, const struct quo_database *database,
+                                uint64_t last);
+/* Returns whether the disk has room for a flush and a compaction. */
+bool quo_reclaim_has_room(const struct quo_reclaim *reclaim, const struct quo_database *database);
 
 /* Does one compaction if one is due, which may take many seconds. `database` is NULL while it may
  * not be compacted. Returns the milliseconds until the next step; -1: until the bell rings. */

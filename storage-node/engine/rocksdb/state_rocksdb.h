@@ -9,11 +9,13 @@
 #include "storage-node/engine/engine.h"
 #include "storage-node/engine/rocksdb/damage_rocksdb.h"
 #include "storage-node/engine/rocksdb/database_rocksdb.h"
+#include "storage-node/engine/rocksdb/erase_rocksdb.h"
 #include "storage-node/engine/rocksdb/full_disk_rocksdb.h"
 #include "storage-node/engine/rocksdb/promised_rocksdb.h"
 #include "storage-node/engine/rocksdb/readers.h"
 #include "storage-node/engine/rocksdb/reclaim_rocksdb.h"
 #include "storage-node/engine/rocksdb/reindex_rocksdb.h"
+#include "storage-node/engine/rocksdb/sizes_rocksdb.h"
 #include "storage-node/engine/rocksdb/trim_rocksdb.h"
 
 #define MESSAGE_MAX 512
@@ -23,6 +25,11 @@ struct quo_store_snapshot {
     /* NULL once its database was closed; changes under the gate */
     const rocksdb_snapshot_t *native;
     bool is_indexed; /* the key index was complete when it was taken */
+};
+
+/* How often the loop has lately looked in memory in vain; see should_try_cache_only_read(). */
+struct quo_memory_misses {
+    uint32_t count, untried;
 };
 
 struct rocks_store {
@@ -83,8 +90,8 @@ struct rocks_store {
     struct quo_readers key_readers, range_readers;
     bool has_turns;
     uint32_t range_steps_max;
-    size_t loads_under_way;   /* used only by the loop */
-    uint32_t misses, untried; /* used only by the loop; see should_try_cache_only_read() */
+    size_t loads_under_way;                           /* used only by the loop */
+    struct quo_memory_misses key_misses, page_misses; /* used only by the loop */
 
     /* The keeper thread does slow work that nobody waits for. */
     pthread_t keeper;
@@ -92,7 +99,9 @@ struct rocks_store {
     int keeper_bell; /* an eventfd */
     struct quo_trim trim;
     struct quo_reclaim reclaim;
+    struct quo_erase erase;
     struct quo_reindex reindex;
+    struct quo_sizes sizes;
     uint32_t partition_count;
     _Atomic bool takes_writes; /* no write has failed since the database was opened */
     /* Whether automatic compactions would not fit on the disk, and whether they are turned off. */

@@ -30,7 +30,7 @@ static const struct workload {
     {"put", 100, STEP_WRITE, false},     {"add", 100, STEP_ADD, false},
     {"fill", 100, STEP_INSERT, true},    {"warm", 0, STEP_WRITE, true},
     {"create", 100, STEP_CREATE, false}, {"transfer", 100, STEP_TRANSFER, false},
-    {"list", 0, STEP_LIST, false},
+    {"list", 0, STEP_LIST, false},       {"pay", 100, STEP_LOOK, false},
 };
 
 static struct {
@@ -64,7 +64,8 @@ static void send_step(struct client *client, enum step step)
 {
     if (step == STEP_INSERT || step == STEP_WRITE || step == STEP_SWAP || step == STEP_CREATE)
         client->write = judge_make_value(run.judge, client->key, client->count, client->value);
-    const bool is_keyed = step == STEP_TRANSFER || (options.is_keyed && step != STEP_READ);
+    const bool is_keyed =
+        step == STEP_TRANSFER || step == STEP_PAY || (options.is_keyed && step != STEP_READ);
     client->request_id = is_keyed ? judge_draw(run.judge) | 1 : 0;
     client->step = step;
     client->sent = run.now;
@@ -130,6 +131,10 @@ static void begin_operation(struct client *client)
         client->name[strlen(options.prefix)] = '\0';
     } else if (step == STEP_TRANSFER) {
         choose_accounts(client);
+    } else if (step == STEP_LOOK) {
+        choose_accounts(client);
+        snprintf(client->payment, sizeof client->payment, "%016" PRIx64 "%016" PRIx64,
+                 judge_draw(run.judge), judge_draw(run.judge));
     } else if (step == STEP_ADD) {
         name_key(client->accounts[0].name, client->key);
         client->accounts[0].by = 1;
@@ -174,7 +179,8 @@ static void note_done(struct client *client, struct bytes value)
         client->count = (uint32_t)strtoul(digits, NULL, 10);
     } else if (client->step == STEP_LIST) {
         run.short_pages += !is_full_page(value);
-    } else if (client->step != STEP_READ && client->step != STEP_TRANSFER) {
+    } else if (client->step != STEP_READ && client->step != STEP_TRANSFER &&
+               client->step != STEP_PAY) {
         judge_written(run.judge, client->key, client->write, client->sent, run.now);
     }
     if (client->step != STEP_READ &&
@@ -199,7 +205,11 @@ void client_answered(struct client *client, enum outcome outcome, struct bytes v
         printf("%.*s\n", (int)value.size, value.size > 0 ? (const char *)value.at : "");
         exit(outcome != OUTCOME_DONE);
     }
-    if (client->step == STEP_CREATE && outcome == OUTCOME_CONFLICT)
+    if (client->step == STEP_LOOK && outcome == OUTCOME_DONE) {
+        send_step(client, STEP_PAY);
+        return;
+    }
+    if ((client->step == STEP_CREATE || client->step == STEP_PAY) && outcome == OUTCOME_CONFLICT)
         outcome = OUTCOME_FAILED;
     /* A transfer that lacked the money has its answer too. */
     if (client->is_poor && outcome == OUTCOME_CONFLICT) {
@@ -304,7 +314,7 @@ static const struct argp_option argp_options[] = {
     {"port", 'p', "PORT", 0, "on loopback; a client that fails goes on to the next one given", 0},
     {"spread", 'd', 0, 0, "the clients are divided among the ports from the start", 0},
     {"workload", 'w', "NAME", 0,
-     "A, B, C, F, put, add, create, transfer or list; fill or warm, each key once (A)", 0},
+     "A, B, C, F, put, add, create, transfer, pay or list; fill or warm, each key once (A)", 0},
     {"level", 'l', "NAME", 0,
      "strong, majority or eventual; quorate-http2: also session, bounded or all (strong)", 0},
     {"clients", 'c', "N", 0, "one operation under way for each (64)", 0},
@@ -357,6 +367,9 @@ static void check_options(struct argp_state *state)
         argp_error(state, "only Quorate has --keyed");
     if (options.workload->step >= STEP_ADD && !is_quorate && options.dialect != &etcd_dialect)
         argp_error(state, "only Quorate and etcd have the workload %s", options.workload->name);
+    if (options.workload->step == STEP_LOOK &&
+        (!is_quorate || options.keys < 2 || options.accounts != 2 || options.fee != NULL))
+        argp_error(state, "only Quorate has the workload pay, which is between two accounts");
     if (options.level >= LEVEL_SESSION && options.dialect != &quorate_http2_dialect)
         argp_error(state, "only quorate-http2 has this level");
     if (strlen(options.prefix) + NUMBER_DIGITS >= NAME_SIZE ||

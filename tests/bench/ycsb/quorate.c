@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "client.h"
 #include "tests/bench/answers.h"
@@ -19,8 +20,10 @@ static void make_path(const struct client *client, struct request *ret)
         "strong", "quorum", "eventual", "session", "bounded&max-stale=2s", "all"};
     const char *level = levels[client->level];
 
-    if (client->step == STEP_TRANSFER)
+    if (client->step == STEP_TRANSFER || client->step == STEP_PAY)
         stpcpy(ret->path, "/v1/batch?atomic=1");
+    else if (client->step == STEP_LOOK)
+        stpcpy(ret->path, "/v1/kv/bank:get?values=bytes&level=quorum");
     else if (client->step == STEP_ADD)
         snprintf(ret->path, sizeof ret->path, "/v1/counters/bank/%s:add?level=%s", client->name,
                  level);
@@ -33,6 +36,38 @@ static void make_path(const struct client *client, struct request *ret)
                level);
 }
 
+/* Writes the transaction of `pay` in api/examples/bank/bank.py, and returns its size. */
+static size_t make_payment(const struct client *client, char *body)
+{
+    const char *payer = client->accounts[0].name, *payee = client->accounts[1].name;
+    const char *payment = client->payment;
+    const size_t folder = strcspn(payer, "/") + (strchr(payer, '/') != NULL);
+    char record[256], second[24];
+    struct timespec now;
+    struct tm parts;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    strftime(second, sizeof second, "%Y-%m-%dT%H:%M:%S", gmtime_r(&now.tv_sec, &parts));
+    snprintf(record, sizeof record,
+             "\"{\\\"payment\\\": \\\"%s\\\", \\\"payer\\\": \\\"%s\\\", "
+             "\\\"payee\\\": \\\"%s\\\", \\\"amount\\\": 1}\"",
+             payment, payer + folder, payee + folder);
+    int size = snprintf(
+        body, BODY_BYTES,
+        "{\"op\":\"put\",\"ns\":\"bank\",\"key\":\"booked/%s\",\"value\":%s,"
+        "\"if-none-match\":\"*\"}\n"
+        "{\"op\":\"add\",\"ns\":\"bank\",\"key\":\"%s\",\"by\":-1,\"min\":0,\"if-match\":\"*\"}\n"
+        "{\"op\":\"add\",\"ns\":\"bank\",\"key\":\"%s\",\"by\":1,\"if-match\":\"*\"}\n"
+        "{\"op\":\"put\",\"ns\":\"bank\",\"key\":\"unsent/%s\",\"value\":%s}\n",
+        payment, record, payer, payee, payment, record);
+    for (unsigned i = 0; i < 2; i++)
+        size +=
+            snprintf(body + size, BODY_BYTES - (size_t)size,
+                     "{\"op\":\"put\",\"ns\":\"bank\",\"key\":\"%s/%s.%06ld/%s\",\"value\":%s}\n",
+                     client->accounts[i].name, second, now.tv_nsec / 1000, payment, record);
+    return (size_t)size;
+}
+
 /* Returns the method. */
 static const char *make_body(struct client *client)
 {
@@ -43,6 +78,16 @@ static const char *make_body(struct client *client)
         return "GET";
     if (client->step == STEP_ADD) {
         client->body_size = (size_t)(stpcpy(body, "{\"by\":1}") - body);
+        return "POST";
+    }
+    if (client->step == STEP_LOOK) {
+        client->body_size =
+            (size_t)snprintf(body, BODY_BYTES, "{\"names\":[\"booked/%s\",\"%s\",\"%s\"]}",
+                             client->payment, client->accounts[0].name, client->accounts[1].name);
+        return "POST";
+    }
+    if (client->step == STEP_PAY) {
+        client->body_size = make_payment(client, body);
         return "POST";
     }
     if (client->step == STEP_TRANSFER) {
@@ -75,7 +120,7 @@ static void make_request(struct client *client, struct request *ret)
         *header++ = "if-match", *header++ = client->tag;
     else if (client->step == STEP_CREATE)
         *header++ = "if-none-match", *header++ = "*";
-    else if (client->step == STEP_TRANSFER)
+    else if (client->step == STEP_TRANSFER || client->step == STEP_PAY)
         *header++ = "content-type", *header++ = "application/x-ndjson";
     if (client->level == LEVEL_SESSION && client->session_token[0] != '\0')
         *header++ = "session-token", *header++ = client->session_token;

@@ -144,10 +144,8 @@ arguments:
     right: [~, "", k, !hex ff00]
     wrong: [0, [k], "\ud800"]
   after of items: *start
-  before of keys: &needs_descending
-    right: [~]
-    wrong: [k, 0]
-  before of items: *needs_descending
+  before of keys: *start
+  before of items: *start
   order:
     right: [~, key, key-desc]
     wrong: ["", 5, backwards]
@@ -264,6 +262,17 @@ cases:
     - {delete: [default, *raw], gives: ~}
     - {get: [default, *raw], raises: NotFound, error: {slug: key-not-found, status: 404, receipt: {asked: strong}}}
 
+  receipts and errors lead to the request and its node:
+    steps:
+    - {put: [bank, $k, "1"], receipt: &traced {request_id: !matches "quorate-[0-9a-f]{16}", waited_for: !matches "node-[123]",
+                                               waited: !between [0, 60], timing: !matches "total;dur=.*"}}
+    - {get: [bank, $k], gives: {receipt: *traced}}
+    - {batch: [[!line {get: [bank, $k]}]], receipt: *traced}
+    - {transaction: [[!line {add: [bank, $k, 1]}, !line {add: [bank, $k/2, 1]}]], receipt: *traced}
+    - {transaction: [[!line {get: [bank, $k]}]], gives: [{receipt: *traced}]}
+    - {add: [bank, $k, -5], min: 0, raises: ConditionFailed, error: {request_id: !matches "quorate-[0-9a-f]{16}", receipt: *traced}}
+    - {get: [nowhere, $k], raises: NotApplied, error: {request_id: !matches "quorate-[0-9a-f]{16}"}}
+
   a value is written back with the time to live that it has:
     steps:
     - {put: [default, $k, one], ttl: ~}
@@ -369,12 +378,16 @@ cases:
     - {items: [bank, $k], order: key-desc, before: "${k}00005", limit: 2, gives: [["${k}00004", "00004"], ["${k}00002", "00002"]]}
     - {keys: [bank, $k], order: key-desc, before: "${k}00001", gives: ["${k}00000"]}
     - {keys: [bank, $k], order: backwards, raises: TypeError}
-    - {keys: [bank, $k], before: "${k}00005", raises: TypeError}
-    - {items: [bank, $k], order: key-desc, after: "${k}00005", raises: TypeError}
+    - {keys: [bank, $k], before: "${k}00003", gives: !each [3, $k$i]}
+    - {items: [bank, $k], order: key-desc, after: "${k}00010", gives: [["${k}00011", "00011"]]}
+    - {keys: [bank, $k], after: "${k}00001", before: "${k}00005", gives: ["${k}00002", "${k}00004"]}
+    - {keys: [bank, $k], after: "${k}00001", before: "${k}00005", order: key-desc, gives: ["${k}00004", "${k}00002"]}
+    - {keys: [bank, $k], after: "${k}00005", before: "${k}00001", gives: []}
 
-  a descending listing goes on below its first page:
+  a listing keeps its order and its end beyond its first page:
     steps:
     - {batch: [!each [1003, !line {put: [bank, $k$i, ""]}]]}
+    - {keys: [bank, $k], before: "${k}01002", gives: !each [1002, $k$i]}
     - {keys: [bank, $k], order: key-desc, before: "${k}01002", as: keys}
     - {member: [$keys, 0], gives: "${k}01001"}
     - {member: [$keys, 1001], gives: "${k}00000"}
@@ -590,6 +603,7 @@ cases:
     - {post: [social, $k, hellö, !iterator [$k/b, $k/c]], ttl: 600, idempotency_key: $k, gives: $one}
     - {post: [social, $k, !hex 00ff, [$k/a]], level: "w=3;dw=3", as: two}
     - {post: [social, $k, !hex 00ff, [$k/c]], entry_id: $two, level: session, gives: $two}
+    - {post: [social, $k, !hex 00fe, [$k/b]], entry_id: $two, raises: TypeError}
     - {entries: [social, $k], gives: &posts [{id: $two, value: !hex 00ff},
         &first {id: $one, value: hellö, content_type: text/plain; charset=utf-8, ttl: !between [1, 601]}]}
     - {entries: [social, $k/a], gives: *posts}
@@ -599,9 +613,37 @@ cases:
     - {entries: [social, $k], gives: [*first]}
     - {entries: [social, $k/a], gives: [*first]}
     - {post: [social, $k, three, [!times [5000, x], $k/d]], level: "quorum;else=eventual", raises: OutcomeUnknown,
-       error: {slug: key-too-long, missing: [!times [5000, x]], entry_id: !matches '^[0-9a-f]{64}$'}}
+       error: {slug: bad-body, missing: [!times [5000, x]], entry_id: !matches '^[0-9a-f]{64}$'}}
     - {entries: [social, $k/d], level: all, gives: [{value: three}]}
     - {post: [bank, $k, one, [a, b]], raises: NotApplied, error: {slug: kind-mismatch, missing: [a, b], entry_id: ~}}
+
+  a post is edited and deleted everywhere:
+    in: *all
+    steps:
+    - {post: [social, $k, first, [$k, $k/a, !hex ff]], ttl: 600, idempotency_key: $k, as: id}
+    - {edit_post: [social, $k, $id, '[2]', [$k/a, !hex ff]], content_type: application/json, level: all}
+    - {post: [social, $k, first, [$k/a, $k/b]], ttl: 600, idempotency_key: $k, level: all, gives: $id}
+    - {entries: [social, $k], gives: &edited [{id: $id, value: '[2]', content_type: application/json, ttl: !between [1, 601]}]}
+    - {entries: [social, $k/a], gives: *edited}
+    - {entries: [social, $k/b], gives: *edited}
+    - {entries: [social, !hex ff], gives: *edited}
+    - {delete_post: [social, $k, $id, [$k/a, $k/b, !hex ff]], level: all}
+    - {edit_post: [social, $k, $id, third, [$k/a]], raises: NotFound, error: {missing: [$k/a]}}
+    - {post: [social, $k, first, [$k/a, $k/b]], entry_id: $id, level: all, gives: $id}
+    - {entries: [social, $k/a], gives: []}
+    - {entries: [social, $k/b], gives: []}
+    - {post: [social, $k/none, first, [$k/a]], entry_id: $id, raises: NotFound}
+    - {delete_post: [social, $k, '01000000000000000000000000000001', [$k/a]], raises: NotFound}
+
+  a repeated post leaves the copies of an entry that its author has trimmed:
+    in: *all
+    steps:
+    - {post: [social, $k, old, [$k/a]], idempotency_key: $k, level: all, as: id}
+    - {append: [social, $k, new], level: all, as: new}
+    - {delete_timeline: [social, $k], before: $new, level: all, gives: 1}
+    - {post: [social, $k, old, [$k/a]], idempotency_key: $k, level: all, gives: $id}
+    - {post: [social, $k, old, [$k/a]], entry_id: $id, level: all, gives: $id}
+    - {entries: [social, $k/a], level: all, gives: [old]}
 
   many keys and counters:
     in: *all

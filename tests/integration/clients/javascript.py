@@ -313,9 +313,10 @@ def _from_json(members: dict[str, Any]) -> Any:
         assert entry.time.isoformat(timespec="milliseconds") == of["time"].replace("Z", "+00:00")
         return entry
     if of := members.get("$receipt"):
-        receipt = quorate.Receipt(**{field.name: of[field.name]
+        receipt = quorate.Receipt(**{field.name: of[_camel(field.name)]
                                      for field in dataclasses.fields(quorate.Receipt)})
-        assert receipt.fell_back == of["fellBack"]
+        assert (receipt.fell_back, receipt.waited_for) == (of["fellBack"], of["waitedFor"])
+        assert receipt.waited == _seconds(of["waited"])
         return dataclasses.replace(receipt, bound=_seconds(receipt.bound))
     return members
 
@@ -323,7 +324,7 @@ def _from_json(members: dict[str, Any]) -> Any:
 def _error(facts: dict[str, Any]) -> Exception:
     error: Exception = getattr(quorate, facts["name"])(*(facts[name] for name in FACTS))
     for name in ("receipt", "etag", "value", "line", "failed_line", "earlier_outcome", "operation",
-                 "idempotency_key", "entry_id", "missing"):
+                 "idempotency_key", "entry_id", "missing", "request_id"):
         setattr(error, name, facts.get(_camel(name)))
     setattr(error, "ttl", _seconds(facts.get("ttl")))
     return error

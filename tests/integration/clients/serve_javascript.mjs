@@ -49,7 +49,8 @@ function pack(name, value) {
     if (value?.lost instanceof AbortSignal && !value.target) // This is a lock.
         return { ...value, target: targets.push(value) - 1 };
     if (value instanceof Receipt)
-        return { $receipt: { ...value, fellBack: value.fellBack } };
+        return { $receipt: { ...value, fellBack: value.fellBack, waitedFor: value.waitedFor,
+            waited: value.waited } };
     return value;
 }
 

@@ -16,8 +16,8 @@ import time
 import unittest
 from typing import Any
 
-from clients.javascript import quorate
 from cluster import Cluster
+from operations.copies import connect_client
 from preloaded import Run
 
 NAMESPACES = [
@@ -150,7 +150,7 @@ class ChainTest(BackupTest):
         # Values must keep their own expiry, or none, whatever default the target has.
         self.target = self.cluster(nodes=1, replicas=1,
                                    namespaces=[{**one, "ttl": 7200} for one in self.namespaces])
-        self.q, self.copy = (self.enterContext(quorate.Quorate(url_of(cluster), timeout=60))
+        self.q, self.copy = (self.enterContext(connect_client(cluster))
                              for cluster in (self.source, self.target))
 
     def fill(self) -> None:

@@ -106,5 +106,14 @@ class Writer:
             records[kind, key, ""] = total + by
 
 
-def connect_client(cluster: Any) -> Any:
-    return quorate.Quorate(f"http://127.0.0.1:{cluster.proxies[0].http_port}", timeout=120)
+def connect_client(cluster: Any, closing: str = "mirror") -> Any:
+    """By default it may read a mirror's copy, and write only what is open."""
+    return quorate.Quorate(f"http://127.0.0.1:{cluster.proxies[0].http_port}", timeout=120,
+                           headers=lambda: {"Quorate-Closing": closing})
+
+
+def connect_meddler(cluster: Any, namespace: str) -> Any:
+    """It writes even into a closed copy, as any client can where a mirror is unable to close."""
+    listed = json.loads(cluster.proxies[0].get("/v1/namespaces")[2])
+    return connect_client(cluster, *[one["id"] for one in listed.get("closings", [])
+                                     if one["namespace"] == namespace and "command" in one])

@@ -3,7 +3,7 @@ import re
 from typing import Any
 
 from operations.backups import NAMESPACES, ChainTest, url_of
-from operations.copies import read_backup
+from operations.copies import connect_meddler, read_backup
 from preloaded import COMMAND
 
 
@@ -19,6 +19,9 @@ class MirrorTest(ChainTest):
                                                "--every", "0.05", "--timeout=6", *words))
         self.addCleanup(process.kill)
         return process
+
+    def meddler(self, namespace: str) -> Any:
+        return self.enterContext(connect_meddler(self.target, namespace))
 
     def replaced(self) -> Any:
         return read_backup(max(self.folder.glob("state/replaced-*")))

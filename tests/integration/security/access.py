@@ -14,9 +14,13 @@ TOKENS = {name: f"{name}-" + 32 * "x" for name in
 OPENING = '{ name = "anyone"; write = "*"; watch = true; }'
 BODIES = {"/v1/cluster/plans": b'{"remove": ["nobody"]}', "/v1/cluster/tokens": b"identities = ();",
           "/v1/cluster/copies": b'{"declined": false}',
+          "/v1/cluster/closings/{closing}:close":
+          b'{"command": "restore", "after": 0, "ranges": [{"namespace": "nowhere"}]}',
+          "/v1/cluster/closings/{closing}:open": b'{"ranges": [{"namespace": "nowhere"}]}',
           "/v1/batch": b"", "/v1/sessions:merge": b"",
           "/v1/counters/{ns}/{key}:add": b'{"by":1}',
           "/v1/timelines/{ns}:merge": b'{"names":["shop/x"]}',
+          "/v1/timelines/{ns}/{key}/entries/{id}:copy": b'{"names":["shop/y"]}',
           "/v1/kv/{ns}:get": b'{"names":["shop/x"]}',
           "/v1/counters/{ns}:get": b'{"names":["shop/x"]}',
           "/v1/sets/{ns}/{key}:add": b'{"elements":["e"]}',

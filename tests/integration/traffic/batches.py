@@ -21,7 +21,7 @@ class BatchTest(ClusterTest):
         self.assertEqual(answer.status, 200, answer)
         self.assertEqual(answer.headers["Content-Type"], LINES["Content-Type"])
         *answers, summary = map(json.loads, answer.body.decode().splitlines())
-        self.assertEqual(list(summary), ["summary"])
+        self.assertEqual(list(summary)[0], "summary")
         self.assertEqual(summary["summary"]["lines"], len(answers))
         return answers, summary["summary"]
 

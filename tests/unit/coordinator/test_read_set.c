@@ -1,5 +1,6 @@
 /* Which replicas a snapshot is read from. */
 #include "proxy/coordinator/read_set.h"
+#include "proxy/coordinator/tally.h"
 #include "tests/support/test.h"
 
 static const struct quo_entry settled = {
@@ -11,6 +12,7 @@ static const struct quo_entry moving = {.epoch = 3,
                                         .replicas = {1, 2, 3},
                                         .next = {1, 2, 4}};
 static struct quo_read_set_row row;
+static uint64_t leaving;
 
 /* Returns whether the replicas that have reported are enough. */
 static bool report_replica(struct quo_entry entry, uint32_t epoch, uint64_t replica)
@@ -19,19 +21,23 @@ static bool report_replica(struct quo_entry entry, uint32_t epoch, uint64_t repl
 
     entry.epoch = epoch;
     quo_read_set_merge_partition_row(
-        &row, &(struct quo_read_set_row){entry, quo_read_set_replica_bit(&entry, replica)},
-        quorums);
+        &row, &(struct quo_read_set_row){entry, quo_read_set_replica_bit(&entry, replica)}, quorums,
+        replica == leaving);
     return quo_read_set_has_quorums(&row, quorums);
 }
 
-TEST(outside_a_move_the_first_quorum_counts_whatever_its_epochs)
+TEST(outside_a_move_all_count_whatever_their_epochs_but_one_that_leaves)
 {
     row = (struct quo_read_set_row){.counted = 0};
     assert_false(report_replica(settled, 1, 1));
     assert_true(report_replica(settled, 2, 3));
+    leaving = 2;
     assert_true(report_replica(settled, 1, 2));
+    leaving = 0;
     assert_int_equal(row.counted,
                      quo_read_set_replica_bit(&settled, 1) | quo_read_set_replica_bit(&settled, 3));
+    assert_true(report_replica(settled, 1, 2));
+    assert_int_equal(quo_members_count(row.counted), 3);
     assert_int_equal(row.entry.epoch, 2);
 }
 
@@ -62,8 +68,8 @@ TEST(a_move_is_read_from_the_old_list_although_a_staying_replica_is_down)
     quo_read_set_keep_old_replicas(&row, quorums);
     assert_true(quo_read_set_has_quorums(&row, quorums));
     assert_int_equal(row.entry.state, QUO_ENTRY_NORMAL);
-    assert_int_equal(row.counted,
-                     quo_read_set_replica_bit(&moving, 2) | quo_read_set_replica_bit(&moving, 3));
+    assert_int_equal(row.counted, QUO_READ_SET_MOVING | quo_read_set_replica_bit(&moving, 2) |
+                                      quo_read_set_replica_bit(&moving, 3));
 }
 
 TEST(the_old_list_is_not_enough_if_the_move_may_have_ended)

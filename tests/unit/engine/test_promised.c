@@ -2,6 +2,7 @@
 #include <dlfcn.h>
 #include <sched.h>
 #include <stdatomic.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "tests/conformance/engine_fixture.h"
@@ -15,7 +16,7 @@ void *rocksdb_create_iterator_cf(void *db, const void *options, void *family)
     void *(*own)(void *, const void *, void *) =
         (void *(*)(void *, const void *, void *))(uintptr_t)dlsym(RTLD_NEXT, __func__);
 
-    if (gettid() != getpid())
+    if (syscall(SYS_gettid) != getpid())
         atomic_fetch_add(&iterators, 1);
     return own(db, options, family);
 }

@@ -189,7 +189,7 @@ TEST(absence_is_told_at_its_level)
 static const char *words_of(enum quo_status refusal)
 {
     if (refusal == QUO_BAD_KIND)
-        return "has a namespace bank (id 1) of kind cas, and that of the nodes does not";
+        return "has a namespace bank (id 1) of kind cas with group_depth 0, and that of the nodes";
     if (refusal == QUO_DISK_FULL)
         return "a replica has no room";
     return refusal == QUO_BUSY ? "a limit is reached, or" : quo_status_text(refusal);
@@ -500,7 +500,7 @@ TEST(who_was_waited_for_is_named)
     bool suspects[3] = {true, true, true};
     char names[QUO_WAITED_MAX];
 
-    res.receipt.answered[1] = 13;
+    res.receipt.waited = quo_waited(2, 500000, 100);
     assert_int_equal(quo_waited_for(&res.receipt, map, suspects, names), 6);
     assert_memory_equal(names, "node-3", 6);
     res.receipt.missing_count = 2;
@@ -508,9 +508,11 @@ TEST(who_was_waited_for_is_named)
     assert_int_equal(quo_waited_for(&res.receipt, map, suspects, names), 13);
     assert_memory_equal(names, "node-2 node-1", 13);
     suspects[0] = suspects[1] = false;
+    assert_int_equal(quo_waited_for(&res.receipt, map, suspects, names), 6);
+    suspects[2] = false;
     assert_int_equal(quo_waited_for(&res.receipt, map, suspects, names), 0);
-    res.receipt.missing_count = 0;
-    res.receipt.replies = 0;
+    suspects[2] = true;
+    res.receipt.waited = (struct quo_waited){0};
     assert_int_equal(quo_waited_for(&res.receipt, map, suspects, names), 0);
 }
 

@@ -126,8 +126,14 @@ TEST(all_are_counted)
     answer_to(operation(QUO_METHOD_PUT), response(QUO_VERDICT_WRITTEN));
     line(true);
     quo_text_free(&out);
-    quo_batch_write_summary_json(&sum, false, &out);
+    quo_batch_write_summary_json(&sum, false, NULL, &out);
     assert_string_equal(out.data,
                         "{\"summary\":{\"lines\":4,\"succeeded\":2,\"failed\":2,\"unknown\":1}}\n");
+    quo_text_free(&out);
+    const struct quo_answer_facts slow = {.total_us = 2500, .node = "node-2", .node_us = 2001};
+    quo_batch_write_summary_json(&sum, false, &slow, &out);
+    assert_non_null(
+        strstr(out.data,
+               "1},\"server-timing\":\"total;dur=2.500, node;dur=2.001;desc=\\\"node-2\\\"\"}\n"));
     quo_text_free(&out);
 }

@@ -61,6 +61,28 @@ TEST(the_longest_key_fits)
     assert_int_equal(place.after_len, sizeof key);
 }
 
+TEST(keeps_the_end_of_its_listing)
+{
+    static uint8_t after[QUO_KEY_MAX], until[QUO_KEY_MAX];
+    static const size_t lengths[] = {0, 1, QUO_KEY_MAX};
+
+    memset(after, 'a', sizeof after);
+    memset(until, 'u', sizeof until);
+    for (size_t i = 0; i < 2 * 3 * 3; i++) {
+        const struct quo_slice start = quo_slice(after, lengths[i / 2 % 3]);
+        const struct quo_slice end = quo_slice(until, lengths[i / 6]);
+        scope.prefix = start;
+        scope.is_descending = i % 2 != 0;
+        const size_t size = quo_list_cursor_format_sorted(&scope, start, end, text);
+        assert_true(quo_list_cursor_parse(&scope, quo_slice(text, size), &place));
+        assert_int_equal(place.is_descending, scope.is_descending);
+        assert_true(quo_slice_equal(quo_slice(place.after, place.after_len), start));
+        assert_true(quo_slice_equal(quo_slice(place.until, place.until_len), end));
+        /* Release 0.9.0 takes only first bytes below 4, whose first digit is A. */
+        assert_int_equal(text[0] != 'A', end.len > 0);
+    }
+}
+
 TEST(is_good_for_one_scope_only)
 {
     const size_t size = format("user/1");

@@ -127,7 +127,8 @@ TEST(names_are_listed_in_kinds_that_have_them)
     char cursor[QUO_LIST_CURSOR_MAX], target[QUO_LIST_CURSOR_MAX + 64];
     const struct quo_list_scope scope = {
         map, quo_collection_ns(1, QUO_COLLECTION_SET), {NULL, 0}, false};
-    const int len = (int)quo_list_cursor_format_sorted(&scope, quo_slice_of("x"), cursor);
+    const int len =
+        (int)quo_list_cursor_format_sorted(&scope, quo_slice_of("x"), quo_slice(NULL, 0), cursor);
     snprintf(target, sizeof target, "/v1/sets/default?cursor=%.*s", len, cursor);
     assert_true(parse(target, NULL));
     snprintf(target, sizeof target, "/v1/timelines/default?cursor=%.*s", len, cursor);
@@ -152,6 +153,10 @@ TEST(an_order_can_be_asked_for)
         {"after=b%2F", true, true, false, "b/"},
         {"prefix=a&after=ab", true, true, false, "ab"},
         {"prefix=b&after=ab", true, true, false, ""},
+        {"prefix=a/&after=a/b%252F", true, true, false, "a/b%2F"},
+        {"before=b", true, true, false, ""},
+        {"order=key-desc&after=a&before=b", true, true, false, "b"},
+        {"order=key-desc&prefix=b&before=a", true, true, false, "b"},
         {"wait=1s", true, true, false, ""},
     };
     char target[100];
@@ -178,8 +183,10 @@ TEST(what_is_wrong_has_its_problem)
         {"/v1/kv/", NULL, QUO_PROBLEM_NAMESPACE_NOT_FOUND, "\"\""},
         {"/v1/kv/defualt", NULL, QUO_PROBLEM_NAMESPACE_NOT_FOUND, "\"defualt\""},
         {"/v1/kv/default?limit=0", NULL, QUO_PROBLEM_BAD_QUERY, "1 to 1000"},
-        {"/v1/kv/default?before=x", NULL, QUO_PROBLEM_BAD_QUERY, "add order=key-desc"},
-        {"/v1/kv/default?prefix=a&after=b", NULL, QUO_PROBLEM_BAD_QUERY, "after all keys"},
+        {"/v1/kv/default?before=x&partitions=0", NULL, QUO_PROBLEM_BAD_QUERY, "sorted"},
+        {"/v1/kv/default?before=%2", NULL, QUO_PROBLEM_BAD_QUERY, "broken percent-escape"},
+        {"/v1/kv/default?prefix=a/&after=a%252Fb", NULL, QUO_PROBLEM_BAD_QUERY, "encoded twice"},
+        {"/v1/kv/default?prefix=a/&before=a%252F", NULL, QUO_PROBLEM_BAD_QUERY, "encoded twice"},
         {"/v1/kv/default?order=size", NULL, QUO_PROBLEM_BAD_QUERY, "key or key-desc was expected"},
         {"/v1/kv/default?values=2", NULL, QUO_PROBLEM_BAD_QUERY, "1, bytes or 0"},
         {"/v1/kv/default?wait=6m", NULL, QUO_PROBLEM_BAD_QUERY, "5m at most"},

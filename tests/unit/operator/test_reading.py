@@ -27,6 +27,7 @@ class Proxy:
     """Has `keys` in each partition. Its pages are of any length, and some requests fail."""
 
     url = ""
+    headers: dict[str, str] = {}
 
     def __init__(self, seed, partitions):
         self.chance = random.Random(seed)

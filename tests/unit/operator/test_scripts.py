@@ -6,9 +6,11 @@ import io
 import os
 import pathlib
 import runpy
+import shutil
 import socket
 import subprocess
 import sys
+import tempfile
 import unittest
 import unittest.mock
 
@@ -49,6 +51,27 @@ class Start(unittest.TestCase):
                 COMMAND["make_parser"](DEPLOY / "operator", COMMAND["find_command"](
                     ["--key", "get", "--url=put", name, "status"]))
             self.assertEqual(load.call_count, 1, name)
+
+    def test_short_commands_do_not_load_the_library(self) -> None:
+        loaded = subprocess.run([sys.executable, "-B", "-X", "importtime", DEPLOY / "quorate",
+                                 "get", "--help"], capture_output=True, text=True, check=True)
+        self.assertRegex(loaded.stderr, r"(?m) cluster\.wire$")
+        self.assertNotRegex(loaded.stderr, r"(?m) (quorate|subprocess|concurrent\.futures)$")
+
+    def test_only_the_owner_of_the_modules_keeps_their_bytecode(self) -> None:
+        copy = pathlib.Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, copy)
+        shutil.copy(DEPLOY / "quorate", copy)
+        folder = shutil.copytree(DEPLOY / "operator", copy / "operator",
+                                 ignore=shutil.ignore_patterns("__pycache__"))
+        folder.chmod(0o755)
+        with unittest.mock.patch("os.geteuid", return_value=os.geteuid() + 1):
+            self.assertFalse(COMMAND["may_keep_bytecode"](folder))
+        for umask, is_off, is_kept in (0o002, "", False), (0o022, "1", False), (0o022, "", True):
+            subprocess.run([sys.executable, str(copy / "quorate"), "get", "--help"], umask=umask,
+                           env={"PYTHONDONTWRITEBYTECODE": is_off}, stdout=subprocess.DEVNULL,
+                           check=True)
+            self.assertEqual(any(copy.rglob("*.pyc")), is_kept)
 
 
 class Words(unittest.TestCase):

@@ -117,7 +117,7 @@ static enum quo_plan_fault ask_again(enum quo_plan_change_type type, const char 
 /* Nodes of which each holds 64 partitions, and 64 GB. */
 static enum quo_plan_fault come_with(struct quo_plan_disk disk)
 {
-    struct quo_plan_disk disks[4] = {{0, 64 * GB}, {0, 64 * GB}, {0, 64 * GB}, disk};
+    struct quo_plan_disk disks[4] = {{.held = 64 * GB}, {.held = 64 * GB}, {.held = 64 * GB}, disk};
 
     assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
                      QUO_PLAN_FINE);
@@ -448,22 +448,58 @@ TEST(a_node_that_has_all_is_not_added_once_more)
 
 TEST(a_node_gets_no_more_than_its_disk_has_room_for)
 {
-    struct quo_plan_disk disks[4] = {[3] = {0, 0}};
+    struct quo_plan_disk disks[4] = {[3] = {.room = 0}};
 
     want(QUO_PLAN_ADD, "");
     assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_int_equal(come_with((struct quo_plan_disk){53 * GB, UINT64_MAX}), QUO_PLAN_FINE);
-    assert_int_equal(come_with((struct quo_plan_disk){52 * GB, UINT64_MAX}), QUO_PLAN_NO_ROOM);
+    assert_int_equal(come_with((struct quo_plan_disk){.room = 53 * GB, .held = UINT64_MAX}),
+                     QUO_PLAN_FINE);
+    assert_int_equal(come_with((struct quo_plan_disk){.room = 52 * GB, .held = UINT64_MAX}),
+                     QUO_PLAN_NO_ROOM);
     assert_string_equal(why,
                         "node-4 has room for 52.0 GB on its disk, and needs 52.8 GB for the 48 "
                         "partitions that it would get.");
     /* It deletes what it holds first. */
-    assert_int_equal(come_with((struct quo_plan_disk){42 * GB, 11 * GB}), QUO_PLAN_FINE);
-    assert_int_equal(come_with((struct quo_plan_disk){UINT64_MAX, 0}), QUO_PLAN_FINE);
+    assert_int_equal(come_with((struct quo_plan_disk){.room = 42 * GB, .held = 11 * GB}),
+                     QUO_PLAN_FINE);
+    assert_int_equal(come_with((struct quo_plan_disk){.room = UINT64_MAX, .held = 0}),
+                     QUO_PLAN_FINE);
     for (int i = 0; i < 3; i++) /* earlier releases say nothing */
         disks[i].held = UINT64_MAX;
     assert_int_equal(quo_plan_check_disk_space(&next, &size, disks, why, sizeof why),
                      QUO_PLAN_FINE);
+}
+
+/* Each node has 64 GB as before, but one partition has all of it except 6.3 GB. */
+static enum quo_plan_fault come_beside_huge(bool does_it_move, uint64_t room)
+{
+    struct quo_plan_disk disks[4] = {[3] = {.room = room}};
+    struct quo_entry target;
+    uint32_t partition = 0;
+
+    for (;; partition++) {
+        quo_map_get_target_entry(&next, partition, &target);
+        if (quo_entry_same_replicas(&target, &next.entries[partition]) != does_it_move)
+            break;
+    }
+    for (int i = 0; i < 3; i++)
+        disks[i] = (struct quo_plan_disk){
+            .held = 64 * GB,
+            .largest = {(577 * GB / 10) << 16 | partition, GB / 10 << 16 | (partition + 1)}};
+    assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
+                     QUO_PLAN_FINE);
+    return quo_plan_check_disk_space(&next, &size, disks, why, sizeof why);
+}
+
+TEST(a_huge_partition_counts_at_its_size_and_only_if_it_moves)
+{
+    want(QUO_PLAN_ADD, "");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(come_beside_huge(true, 60 * GB), QUO_PLAN_NO_ROOM);
+    assert_non_null(strstr(why, "needs 68.6 GB"));
+    assert_int_equal(come_beside_huge(true, 69 * GB), QUO_PLAN_FINE);
+    assert_int_equal(come_beside_huge(false, 6 * GB), QUO_PLAN_FINE);
+    assert_int_equal(come_beside_huge(false, 5 * GB), QUO_PLAN_NO_ROOM);
 }
 
 TEST(a_node_that_was_removed_is_told_from_one_that_never_was)

@@ -12,8 +12,11 @@ static void leave_keys(uint32_t count)
     c.options.leave_keep_us = SECOND_US;
     moves_set_normal(&c, STRANGER);
     cluster_open(&c);
-    for (uint32_t i = 0; i < count; i++)
-        client_store(&c, COMER, MOVED, NS_LWW, quo_slice(&i, sizeof i), 1, quo_slice_of("v"));
+    for (uint32_t i = 0; i < count; i++) {
+        char key[16];
+        snprintf(key, sizeof key, "%u", (unsigned)i);
+        client_store(&c, COMER, MOVED, NS_LWW, quo_slice_of(key), 1, quo_slice_of("v"));
+    }
     cluster_run(&c, 2 * SECOND_US);
     moves_set_normal(&c, THIRD);
     moves_tell_all(&c);

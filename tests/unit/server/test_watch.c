@@ -79,15 +79,15 @@ TEST(so_are_those_who_watch_how_it_begins)
 {
     struct harness *h = *state;
 
-    send_watch(h, ALICE, "app/", true);
-    send_watch(h, ALICE, "app/", true);
+    send_watch(h, ALICE, "app-", true);
+    send_watch(h, ALICE, "app-", true);
     send_watch(h, BOB, "", true);
-    send_watch(h, BOB, "app/colour/", true);
-    write_key(h, "app/colour", 1);
+    send_watch(h, BOB, "app-colour/", true);
+    write_key(h, "app-colour", 1);
     assert_int_equal(h->other_count, 2);
     assert_int_equal(h->others[0].peer + h->others[1].peer, ALICE + BOB);
-    assert_int_equal(h->others[0].woken.key.len + h->others[1].woken.key.len, strlen("app/"));
-    write_key(h, "app/colour", 2);
+    assert_int_equal(h->others[0].woken.key.len + h->others[1].woken.key.len, strlen("app-"));
+    write_key(h, "app-colour", 2);
     assert_int_equal(h->other_count, 2);
     send_watch(h, ALICE, "first", true);
     for (uint32_t i = 0; i < QUO_WATCHES_MAX; i++) {

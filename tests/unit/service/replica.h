@@ -222,8 +222,13 @@ static inline enum quo_status replica_admit(struct replica *r,
 {
     const struct quo_entry mine = replica_entry(r, request->partition);
     struct quo_entry carried;
+    struct quo_slice entry = request->entry;
+    const uint32_t mark = quo_mark_take(&entry);
 
-    assert_int_equal(quo_entry_decode(request->entry, &carried), QUO_OK);
+    assert_int_equal(quo_entry_decode(entry, &carried), QUO_OK);
+    if (request->op != QUO_OP_QUERY &&
+        mark < quo_closings_look_up(&r->map->closings, request->ns, request->key).epoch)
+        return QUO_CLOSED;
     const struct quo_fence_verdict fence = quo_replica_fence(&mine, &carried, r->id);
     if (fence.adopt)
         r->epoch = carried.epoch;

@@ -359,7 +359,7 @@ TEST(it_goes_to_the_next_best_of_those_that_are_there)
     if (quo_affinity(&w.map, is_up, 1, put.key) == 1)
         assert_int_equal(reached(1), 1);
     else
-        assert_int_equal(w.services[0].forwards, 0);
+        assert_int_equal(WORLD_COUNTED(&w, 0, forwards), 0);
 }
 
 /* Lets a write of service 0 be preempted until its FORWARD is under way. */

@@ -1,4 +1,6 @@
 /* These tests check how a proxy takes, lists and reads snapshots (api/protocol/snapshots.md). */
+#include "proxy/listing/list.h"
+#include "quorate/scan.h"
 #include "tests/unit/service/scripted_nodes.h"
 
 static const struct quo_slice nothing;
@@ -52,10 +54,10 @@ static void take_snapshot(const char *dropping, const char *keeping)
     answer_step(keeping, QUO_OK, nothing);
 }
 
-TEST(the_fastest_nodes_that_stay_keep_a_snapshot_unless_its_client_has_left)
+TEST(the_nodes_that_answer_and_stay_keep_a_snapshot_unless_its_client_has_left)
 {
     request_step(QUO_SNAPSHOT_PAUSE, 1000);
-    take_snapshot("03", "12");
+    take_snapshot("3", "012");
     expect_found(QUO_OK, 1);
     assert_int_equal(COUNTED(snapshots_taken), 1);
     f.map.nodes[2].leaving = true;
@@ -155,6 +157,68 @@ TEST(a_read_shows_the_newest_record_as_of_the_snapshots_time)
         assert_int_equal(receipt->stable, cases[i].acks == 2);
         assert_true(receipt->answered[0] == 102 && receipt->answered[1] == 103);
         assert_true(receipt->epoch == 1 && receipt->took_us == 1000000);
+    }
+}
+
+static void count_listed_keys(void *context, const struct quo_list_answer *answer)
+{
+    assert_int_equal(answer->verdict, QUO_VERDICT_FOUND);
+    assert_true(answer->more);
+    assert_int_equal(answer->after.data[0], answer->count);
+    *(uint32_t *)context = answer->count;
+}
+
+/* The keys are single bytes, counted from 1. */
+static void answer_page(bool is_sorted, uint8_t count)
+{
+    const struct fake_frame frame = fake_next(&f, QUO_MESSAGE_AS_OF);
+    const struct quo_record record = {.version = AT_MS(950), .changed = AT_MS(950)};
+    uint8_t bytes[8192];
+    size_t len = 0;
+
+    for (uint8_t key = 1; key <= count; key++) {
+        struct quo_scan_item item;
+
+        quo_scan_item_of(quo_slice(&key, 1), &record, &item);
+        quo_scan_item_encode(&item, bytes + len);
+        len += quo_scan_item_size(&item);
+    }
+    if (is_sorted)
+        DELIVER_MESSAGE(&f.transport, frame.peer, frame.id, LISTED, listed,
+                        .items = quo_slice(bytes, len));
+    else
+        DELIVER_MESSAGE(&f.transport, frame.peer, frame.id, SCANNED, scanned,
+                        .items = quo_slice(bytes, len));
+}
+
+TEST(a_page_ends_before_it_needs_too_many_separate_reads)
+{
+    const struct quo_record record = {.version = AT_MS(950), .changed = AT_MS(950)};
+    struct quo_list_request request = {
+        .ns = &f.map.namespaces[1],
+        .limit = 1000,
+        .consistency = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_QUORUM).consistency};
+    struct quo_job *job;
+
+    request.consistency.snapshot = AT_MS(1000);
+    for (int is_sorted = 0; is_sorted < 2; is_sorted++) {
+        uint32_t count = 0;
+
+        assert_int_equal((is_sorted ? quo_service_list_sorted : quo_service_list)(
+                             f.service, &request, 0, count_listed_keys, &count, &job),
+                         QUO_OK);
+        pass_ms(0);
+        if (!is_sorted)
+            open_snapshot(QUO_MEMBER(1) | QUO_MEMBER(2));
+        answer_page(is_sorted, QUO_LIST_READS_MAX + 10);
+        answer_page(is_sorted, 0);
+        for (uint32_t i = 0; i < 2 * QUO_LIST_READS_MAX; i++) {
+            const uint8_t key = (uint8_t)(1 + i / 2);
+
+            pass_ms(0);
+            answer_read(QUO_MESSAGE_AS_OF, quo_slice(&key, 1), QUO_OK, &record);
+        }
+        assert_int_equal(count, QUO_LIST_READS_MAX);
     }
 }
 

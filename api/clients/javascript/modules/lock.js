@@ -158,12 +158,12 @@ export class Lease {
         }
     }
 
-    #busy({ slug, status, outcome, etag, ttl, receipt, line, failedLine }) {
+    #busy({ slug, status, outcome, etag, ttl, receipt, line, failedLine, requestId }) {
         return errorOf({ type: slug, title: 'The lock is not free',
             detail: `Others hold the lock ${this.#key} of namespace ${this.#namespace}, or are ahead ` +
                 'in its queue.',
             do: 'Try again, or give a longer wait.' }, status, outcome,
-        { etag, ttl, receipt, line, failedLine });
+        { etag, ttl, receipt, line, failedLine, requestId });
     }
 
     async #waitForOwnCallers(end) {

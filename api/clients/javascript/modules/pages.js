@@ -18,7 +18,7 @@ export async function* readPages(sender, first, call, cursor = 'cursor') {
         if (page[cursor] === null)
             return;
         request = { ...request, query: { ...request.query, [cursor]: page[cursor] } };
-        // A listing's cursor takes the place of the key at which it began.
+        // A listing's cursor takes the place of its bounds.
         if (!page.entries) {
             delete request.query.after;
             delete request.query.before;

@@ -1,87 +1,170 @@
-// Writes and deletes a post with its copies in many timelines.
-import { jsonOf } from './answers.js';
+// Writes, edits and deletes a post, and has the proxy copy the result to many timelines.
+import { etagOfRead, jsonOf } from './answers.js';
 import { binaryOf, bytesOf, contentOf, entryIdOf, entryIdsOf, isKey, need, several,
     ttlOf } from './arguments.js';
-import { sendBatch } from './batches.js';
-import { QuorateError, cancelled, errorOf, isPassing, recast, slugOf } from './errors.js';
+import { QuorateError, cancelled, recast, unlessNotFound } from './errors.js';
 import { BATCH_LENGTH, BATCH_LINES } from './limits.js';
 import { about } from './requests.js';
 
+const NAME_REFUSALS = ['forbidden', 'bad-body']; // One name can cause these for its whole request.
+const TOO_LATE = ['key-not-found', 'entry-too-old']; // No repetition can make these copies.
+
 export function post(sender, namespace, name, value, followers, call) {
-    const { body, headers } = contentOf(value, call.options.contentType);
+    const content = contentOf(value, call.options.contentType);
     const query = ttlOf(call.options.ttl), { id } = entryIdsOf(call.options);
-    const type = headers['Content-Type'];
-    const line = { op: 'append', ns: namespace, ...query, 'content-type': type,
-        ...(type && typeof value === 'string' ? { value } : { base64: btoa(binaryOf(body)) }) };
-    // After a weak append, a repetition could get another id, and make each copy twice.
-    const ask = { level: call.ask.level === 'all' ? 'all' : 'strong' };
-    const request = { ...about('POST', 'timelines', namespace, name, ask), body, headers, query };
-    return fanOut(sender, line, followers, call, id, async () =>
-        jsonOf(await sender.write('append', request, call, name)).id);
+    const job = new PostCall(sender, namespace, name, call);
+    const request = { ...job.toAuthor('POST'), ...content, query };
+    return job.fanOut(followers, content.body.length, id, async () => {
+        if (!id) {
+            const answer = await sender.write('append', request, call, name);
+            const newId = jsonOf(answer).id;
+            if (answer.headers.get('Idempotent-Replayed'))
+                job.isGone = !await job.readOriginal(newId);
+            return newId;
+        }
+        const found = await job.readOriginal(id);
+        if (!found) {
+            await job.copy(id, [name]); // This fails if there never was such a post.
+            job.isGone = true;
+        }
+        // Only an entry that was never edited has the start of its id as its ETag.
+        if (found && etagOfRead(found)?.includes(id.slice(0, 32)) &&
+                binaryOf(found.body) !== binaryOf(content.body))
+            throw new TypeError('the value should be that of the entry with this entryId, because ' +
+                'that entry is what gets copied: to change it, call editPost()');
+        return id;
+    });
+}
+
+export async function editPost(sender, namespace, name, id, value, followers, call) {
+    const content = contentOf(value, call.options.contentType);
+    const job = new PostCall(sender, namespace, name, call);
+    const request = { ...job.toAuthor('PUT', `/entries/${entryIdOf('id', id)}`), ...content };
+    await job.fanOut(followers, content.body.length, undefined,
+        () => sender.write('edit-entry', request, call, name).then(() => id));
 }
 
 export async function deletePost(sender, namespace, name, id, followers, call) {
-    const request = about('DELETE', 'timelines', namespace, name, call.ask,
-        `/entries/${entryIdOf('id', id)}`);
-    await fanOut(sender, { op: 'delete-entry', ns: namespace }, followers, call, undefined,
-        () => sender.write('delete-entry', request, call, name).then(() => id));
+    const job = new PostCall(sender, namespace, name, call);
+    const request = job.toAuthor('DELETE', `/entries/${entryIdOf('id', id)}`);
+    await job.fanOut(followers, 0, undefined, async () => {
+        // An ETag looks like a short id. A copy to nobody else fails if there never was such a post.
+        if (id.length === 32)
+            await job.copy(id, [name]);
+        // An edit may have begun during the first delete, but none can after it.
+        for (let round = 0; round < 2; round++)
+            await sender.write('delete-entry', request, call, name);
+        return id;
+    });
 }
 
-/* Writes the author's timeline unless the id is known, and then sends the line for each follower,
- * with that id. Only one batch is in memory at a time. */
-async function fanOut(sender, line, followers, call, id, writeOriginal) {
-    const size = (line.value ?? line.base64 ?? '').length;
-    const groups = groupsOfNames(followers,
-        Math.max(1, Math.min(BATCH_LINES, Math.floor(BATCH_LENGTH / size))));
-    const missing = [];
-    let unsent, failure, key;
-    async function readNames() {
-        unsent = undefined; // It stays so if reading fails.
-        unsent = (await groups.next()).value ?? [];
+/* One call for a post. */
+class PostCall {
+    constructor(sender, namespace, author, call) {
+        this.sender = sender;
+        this.namespace = namespace;
+        this.author = author;
+        this.call = call;
+        // The author may only have trimmed a repeated post, so its delete must not be copied.
+        this.isGone = false;
     }
-    try {
-        await readNames();
-        id ??= await writeOriginal();
-        [key, call.key] = [call.key, undefined];
-        const copy = { namespace: line.ns, ask: call.ask, isWrite: true };
+
+    /* Copies are made from a strong read, which could miss a weak write. After a weak append, a
+     * repetition could also get another id, and make each copy twice. */
+    toAuthor(method, rest = '') {
+        const ask = { level: this.call.ask.level === 'all' ? 'all' : 'strong' };
+        return about(method, 'timelines', this.namespace, this.author, ask, rest);
+    }
+
+    async copy(id, names) {
+        const { sender, call: { timeout, ask, options: { signal, onReceipt } } } = this;
+        const call = sender.begin({ timeout, signal, onReceipt }, ['timeout']);
+        const request = { ...this.toAuthor('POST', `/entries/${id}:copy`), ask, hasKeys: true,
+            headers: { 'Content-Type': 'application/json' }, body: bodyOfNames(names) };
+        await sender.namespace(this.namespace, call);
+        if (sender.session.isReliedOnBy(request))
+            return sender.write('copy', request, call, this.author);
+        // A session that knew of weak copies would need every node, and few authors read theirs.
+        call.lane = 'copies';
+        return sender.write('copy', { ...request, namespace: undefined, isTimed: true }, call);
+    }
+
+    /* Has the author's entry written, or checked if its id is known, and then copied. Only the names
+     * of one request are in memory at a time. */
+    async fanOut(followers, size, id, prepareOriginal) {
+        const groups = groupsOfNames(followers,
+            Math.max(1, Math.min(BATCH_LINES, Math.floor(BATCH_LENGTH / size))));
+        const { call } = this, refused = [];
+        let unsent, refusal, hasWritten = !id;
+        try {
+            unsent = (await groups.next()).value || [];
+            id = await prepareOriginal();
+            while (unsent.length > 0 && !this.isGone) {
+                const lastRefusal = await this.#copyAllowed(id, unsent, refused);
+                [refusal, hasWritten] = [refusal ?? lastRefusal, true];
+                unsent = undefined; // It stays so if reading the names fails.
+                unsent = (await groups.next()).value || [];
+            }
+            if (refusal)
+                throw refusal;
+            return id;
+        } catch (thrown) {
+            const last = id && thrown === call.options.signal?.reason ? cancelled(thrown) : thrown;
+            const known = { entryId: id, idempotencyKey: call.key };
+            if (!(last instanceof QuorateError)) {
+                // It keeps its class, but the caller has to be able to go on.
+                if (last instanceof Error && Object.isExtensible(last) &&
+                        last !== call.options.signal?.reason)
+                    Object.assign(last, known);
+                throw last;
+            }
+            const isPlain = !id || (TOO_LATE.includes(last.slug) && !hasWritten);
+            const error = isPlain ? last : recast(last, 'unknown',
+                " The author's timeline is done, but not those of all followers.");
+            const left = unsent && await allNames(groups, refused.concat(unsent)).catch(() => undefined);
+            throw Object.assign(error, known, { missing: left });
+        }
+    }
+
+    /* Takes names out of `unsent` as they are done. One name that is refused must not hold up the
+     * others, so it is found by halving, and goes to `refused`. Returns the first refusal. */
+    async #copyAllowed(id, unsent, refused) {
+        let count = unsent.length, refusal, mayRead = false;
         while (unsent.length > 0) {
-            call.restart();
-            // A session token for each copy would be costly, and few authors read their copies.
-            await sender.namespace(line.ns, call);
-            call.lane = sender.session.isReliedOnBy(copy) ? '' : 'copies';
-            const answers = await sendBatch(sender,
-                unsent.map((one) => ({ ...line, ...call.ask, id, key: one })), call, true);
-            missing.push(...unsent.filter((_, place) => answers[place].problem));
-            unsent = [];
-            const failed = answers.filter(({ problem }) => problem);
-            // A refusal concerns one name, but an outage would hold up each further batch.
-            const outage = failed.find(({ status, problem }) =>
-                isPassing({ status, slug: slugOf(problem) }));
-            const reason = outage ?? (failure ? undefined : failed[0]);
-            if (reason)
-                failure = errorOf(reason.problem, reason.status, 'unknown');
-            if (outage)
-                break;
-            await readNames();
+            try {
+                await this.copy(id, unsent.slice(0, count));
+                unsent.splice(0, count);
+                count *= 2;
+            } catch (error) {
+                if (!(error instanceof QuorateError) || !NAME_REFUSALS.includes(error.slug))
+                    throw error;
+                if (!mayRead) // Without that right, every name would be refused.
+                    await this.readOriginal(id);
+                mayRead = true;
+                if (count > 1) {
+                    count = Math.ceil(Math.min(count, unsent.length) / 2);
+                } else {
+                    refused.push(unsent.shift());
+                    refusal ??= error;
+                }
+            }
         }
-        if (failure)
-            throw failure;
-        return id;
-    } catch (thrown) {
-        const last = id && thrown === call.options.signal?.reason ? cancelled(thrown) : thrown;
-        const known = { entryId: id, idempotencyKey: key ?? call.key };
-        if (!(last instanceof QuorateError)) {
-            // It keeps its class, but the caller has to be able to go on.
-            if (last instanceof Error && Object.isExtensible(last) &&
-                    last !== call.options.signal?.reason)
-                Object.assign(last, known);
-            throw last;
-        }
-        const error = id ? recast(last, 'unknown',
-            " The author's timeline is done, but not those of all followers.") : last;
-        const left = unsent && await allNames(groups, missing.concat(unsent)).catch(() => undefined);
-        throw Object.assign(error, known, { missing: left });
+        return refusal;
     }
+
+    readOriginal(id) {
+        const { timeout, options: { signal } } = this.call;
+        return this.sender.read({ ...this.toAuthor('GET', `/entries/${id}`), ask: { level: 'quorum' } },
+            this.sender.begin({ timeout, signal }, ['timeout'])).catch(unlessNotFound());
+    }
+}
+
+/* JSON has no room for a name that is not UTF-8. */
+function bodyOfNames(names) {
+    if (names.every((name) => typeof name === 'string'))
+        return JSON.stringify({ names });
+    return JSON.stringify({ 'names-base64':
+        names.map((name) => btoa(binaryOf(bytesOf('the name of a timeline', name)))) });
 }
 
 /* An array or a set is checked at once, and an iterator while it is read. */

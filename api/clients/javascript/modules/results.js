@@ -2,12 +2,22 @@
 import { LEVELS } from './limits.js';
 
 const EXACT_DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
+const NODE_TIMING = /\bnode;dur=([0-9.]+);desc="([^"]*)"/;
 
 export class Receipt {
     level = null; asked = null; n = 0; r = null; w = null; dw = null; replies = 0; acks = 0;
     disk = 0; rtt = 0; hedges = 0; hints = 0; epoch = 0; version = null; bound = null;
     stable = false; repaired = false; superseded = false; sloppy = false; replicas = []; zones = [];
-    snapshot = null; namespace = null;
+    snapshot = null; namespace = null; requestId = null; timing = null;
+
+    get waitedFor() {
+        return NODE_TIMING.exec(this.timing ?? '')?.[2] ?? null;
+    }
+
+    get waited() {
+        const found = NODE_TIMING.exec(this.timing ?? '');
+        return found && Number(found[1]);
+    }
 
     get fellBack() {
         return this.level !== null && LEVELS.indexOf(this.level) < LEVELS.indexOf(this.asked);
@@ -72,7 +82,7 @@ export class Answer {
     }
 
     get receipt() {
-        return this.#receipt ??= receiptOf(this.headers.get('Consistency-Receipt'));
+        return this.#receipt ??= receiptOf(this.headers.get('Consistency-Receipt'), traceOf(this));
     }
 }
 
@@ -83,10 +93,15 @@ export function numberOf(text) {
     return Number.isSafeInteger(number) ? number : BigInt(text);
 }
 
-export function receiptOf(text) {
-    return text ? Receipt.parse(text) : undefined;
+/* Returns what a receipt takes from the other headers of its answer. */
+export function traceOf({ headers }) {
+    return { requestId: headers.get('Request-Id') || null, timing: headers.get('Server-Timing') ?? null };
 }
 
-export function timeOfId(id) {
+export function receiptOf(text, trace = {}) {
+    return text ? Object.assign(Receipt.parse(text), trace) : undefined;
+}
+
+function timeOfId(id) {
     return parseInt(id.slice(0, 12), 16);
 }

@@ -24,7 +24,7 @@ class _Answer:
 
     def __init__(self, status: int, headers: Dict[str, str], body: bytes) -> None:
         self.status, self.headers, self.body = status, headers, body
-        self.receipt = _receipt(headers.get("consistency-receipt"))
+        self.receipt = _receipt(headers.get("consistency-receipt"), headers)
 
     def json(self) -> Any:
         return json.loads(self.body.decode())
@@ -99,6 +99,13 @@ def _lines_of(answer: _Answer, count: int) -> List[Dict[str, Any]]:
     return [json.loads(line) for line in answer.body.splitlines()[:count]]
 
 
+def _headers_of_batch(answer: _Answer) -> Dict[str, str]:
+    """The head of a batch's answer leaves before its lines run, so its last line has the timing."""
+    last = answer.body.rstrip().rpartition(b"\n")[2]
+    timing = json.loads(last).get("server-timing") if last.startswith(b'{"summary"') else None
+    return {**answer.headers, "server-timing": timing} if timing else answer.headers
+
+
 def _is_done(answer: _Answer) -> bool:
     """Returns whether a proxy reports success. The Request-Id rules out some other server."""
     return (answer.status == 304 or answer.status // 100 == 2) and "request-id" in answer.headers
@@ -122,6 +129,7 @@ def _failure(request: _Request, answer: _Answer) -> QuorateError:
     error = _error(problem, answer.status,
                    problem.get("outcome", guess) if request.is_write else guess)
     error.etag, error.receipt = answer.headers.get("etag"), answer.receipt
+    error.request_id = answer.headers.get("request-id")
     error.ttl = _seconds_left(answer.headers.get("quorate-ttl"))
     retry = answer.headers.get("retry-after") or ""
     error._retry_after = float(retry) if re.fullmatch("[0-9]{1,6}", retry) else 0.0

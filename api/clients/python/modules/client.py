@@ -26,7 +26,7 @@ from .lines import AnyLine
 from .lock import LOCK_SECONDS, Lock, _Lease
 from .markers import _with_marker
 from .pages import _entry, _items, _pages, _read_many
-from .posts import Followers, _delete_post, _post
+from .posts import Followers, _delete_post, _edit_post, _post
 from .requests import _Request, _about, _as_of, _listing
 from .results import Changes, Entry, OnReceipt, Value
 from .sender import _Sender, _UserSender
@@ -164,10 +164,10 @@ class Quorate:
              snapshot: Optional[str] = None, timeout: Optional[float] = None,
              on_receipt: OnReceipt = None, order: Optional[str] = None,
              before: Optional[Key] = None) -> Iterator[str]:
-        """Yields the keys that begin with the prefix. With `after`, `limit` or `order` they are
-        sorted, and follow the key `after`. With order="key-desc" they descend, from below the key
-        `before`. The timeout is for each page. Bytes that are not UTF-8 become surrogates, as in
-        file names, and such a key can be used as it is."""
+        """Yields the keys that begin with the prefix. With any of `after`, `before`, `limit` and
+        `order` they are sorted, and with order="key-desc" they descend. In both orders they lie
+        above the key `after` and below the key `before`. The timeout is for each page. Bytes that
+        are not UTF-8 become surrogates, as in file names, and such a key can be used as it is."""
         paging = _paging(after, before, limit, order)
         listing = _as_of(snapshot, _listing(namespace, prefix, level, **paging))
         pages = _pages(self._sender, listing, self._sender.begin(timeout, on_receipt))
@@ -305,14 +305,25 @@ class Quorate:
              idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
              on_receipt: OnReceipt = None) -> str:
         """Appends an entry to the timeline `name`, copies it to the timelines `followers` under the
-        same id, and returns that id. With an `entry_id` it makes only the copies. The level is for
-        the copies: the entry itself is written at "strong" at least. Only at level "session" do
-        the copies belong to the session. The timeout is for each batch of up to 256.
+        same id, and returns that id. With an `entry_id` it only copies what that entry is now, and
+        `value` must be the one that it was appended with. The level is for the copies: the entry
+        itself is written and read at "strong" at least. Only at level "session" do the copies
+        belong to the session. The timeout is for each request, which makes up to 256 copies.
 
         After a failure, repeat the call with the error's `idempotency_key` and `entry_id`, for all
-        followers or only the `missing` ones. That brings back copies that were deleted since."""
+        followers or only the `missing` ones. A repetition undoes no edit and no delete."""
         return _post(self._sender, namespace, name, value, followers, content_type, ttl, entry_id,
                      level, self._sender.begin(timeout, on_receipt, idempotency_key))
+
+    def edit_post(self, namespace: str, name: Key, id: str, value: Union[bytes, str],
+                  followers: Followers, *, content_type: Optional[str] = None,
+                  level: Optional[str] = None, timeout: Optional[float] = None,
+                  on_receipt: OnReceipt = None) -> None:
+        """Replaces the value of an entry of the timeline `name`, and of its copies in the timelines
+        `followers`. It keeps its expiry. Raises NotFound if it was deleted. After a failure, repeat
+        the call for all followers."""
+        _edit_post(self._sender, namespace, name, id, value, followers, content_type, level,
+                   self._sender.begin(timeout, on_receipt))
 
     def delete_post(self, namespace: str, name: Key, id: str, followers: Followers, *,
                     level: Optional[str] = None, timeout: Optional[float] = None,
@@ -393,7 +404,7 @@ class Quorate:
             -> Follower[Entry]:
         """Yields the entries of a timeline, the oldest first, and then each new one. `after`: only
         those newer than the entry with this id. Otherwise like follow_prefix(). An entry that
-        arrives late is still yielded, unless it is over 10 seconds and 50 entries behind."""
+        arrives late, as the copy of a post can, is yielded out of order."""
         return _follow_timeline(self._sender, namespace, name, after, level, on_receipt)
 
     def add_elements(self, namespace: str, name: Key, elements: Iterable[str], *,

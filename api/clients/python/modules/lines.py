@@ -90,7 +90,7 @@ class _Line:
     """One line of a batch, across all attempts to send it. `doubt` is the outcome of an earlier
     attempt that may have taken effect. An idempotent line needs no Idempotency-Key."""
 
-    def __init__(self, given: AnyLine, is_idempotent: bool = False) -> None:
+    def __init__(self, given: AnyLine) -> None:
         # str() would give the name of an enum's member instead of its text.
         line = {name: str.__str__(member) if isinstance(member, str) else member
                 for name, member in _members_of(given).items()}
@@ -100,9 +100,9 @@ class _Line:
                     if name in line and (name == "dw" or line[name] not in (None, False, "0"))}
         self.is_write = str(line.get("op")) not in READS
         self.is_key_given, self.is_once = "idempotency-key" in line, False
-        self.is_idempotent = is_idempotent
         self.doubt: Optional[str] = None
         self.answer: Dict[str, Any] = {}
+        self.batch_headers: Dict[str, str] = {}  # These are of the last batch that carried it.
         self.operation = str(line.get("op"))
         self.has_condition = "if-match" in line or "if-none-match" in line
 
@@ -190,7 +190,8 @@ def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
     return ready
 
 
-def _result_of_line(line: AnyLine, answer: Dict[str, Any]) -> Any:
+def _result_of_line(line: AnyLine, answer: Dict[str, Any],
+                    headers: Optional[Dict[str, str]] = None) -> Any:
     if not isinstance(line, Line):
         return answer
     if line.op == "add":
@@ -199,4 +200,5 @@ def _result_of_line(line: AnyLine, answer: Dict[str, Any]) -> Any:
         return answer.get("etag") if line.op in ("put", "patch") else None
     body = base64.b64decode(answer["base64"]) if "base64" in answer else answer["value"].encode()
     return Value(body, answer["etag"], answer.get("content-type"),
-                 _seconds_left(answer.get("quorate-ttl")), _receipt(answer["consistency-receipt"]))
+                 _seconds_left(answer.get("quorate-ttl")),
+                 _receipt(answer["consistency-receipt"], headers))

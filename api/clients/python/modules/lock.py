@@ -188,6 +188,7 @@ class _Lease:
             f"{self._namespace}, or are ahead in its queue.", "Try again, or give a longer wait.")
         error.etag, error.ttl, error.receipt = refusal.etag, refusal.ttl, refusal.receipt
         error.line, error.failed_line = refusal.line, refusal.failed_line
+        error.request_id = refusal.request_id
         return error
 
     def _make_way(self) -> None:

@@ -25,7 +25,7 @@ def _pages(sender: _Sender, request: _Request, call: _Call, cursor: str = "curso
         if page[cursor] is None:
             return
         query = {**request.query, cursor: page[cursor]}
-        # A listing's cursor takes the place of the key at which it began.
+        # A listing's cursor takes the place of its bounds.
         if "entries" not in page:
             query.pop("after", None)
             query.pop("before", None)

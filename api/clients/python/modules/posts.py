@@ -1,102 +1,187 @@
-"""Writes and deletes a post with its copies in many timelines."""
+"""Writes, edits and deletes a post, and has the proxy copy the result to many timelines."""
 from __future__ import annotations
 
 import base64
 import contextlib
 import dataclasses
 import itertools
-from typing import (Any, AsyncIterable, Callable, Collection, Dict, Iterable, Iterator, List,
-                    Optional, Union)
+from typing import (Any, AsyncIterable, Callable, Collection, Iterable, Iterator, List, Optional,
+                    Union)
 
-from .arguments import _bytes, _content, _entry_id, _several, _ttl
-from .batches import _batch
+from .arguments import _bytes, _content, _entry_id, _json, _several, _ttl
 from .call import _Call
-from .errors import QuorateError, _error, _is_passing, _recast, _slug
+from .errors import QuorateError, _recast
 from .limits import BATCH_BYTES, BATCH_LINES, Key
-from .lines import _Line
+from .pages import _find
 from .requests import _Request, _about
+from .results import Value
 from .sender import _Sender
 from .waits import _TASK_WAITS, _TaskWaits, _waits
 
 Followers = Union[Iterable[Key], AsyncIterable[Key]]
+
+NAME_REFUSALS = {"forbidden", "bad-body"}  # One name can cause these for its whole request.
+TOO_LATE = {"key-not-found", "entry-too-old"}  # No repetition can make these copies.
 
 
 def _post(sender: _Sender, namespace: str, name: Key, value: Union[bytes, str],
           followers: Followers, content_type: Optional[str], ttl: Union[float, str, None],
           entry_id: Optional[str], level: Optional[str], call: _Call) -> str:
     body, headers = _content(value, content_type)
-    request = _about("POST", "timelines", namespace, name, level, query=_ttl(ttl), headers=headers,
-                     body=body)
+    post = _Post(sender, _about("POST", "timelines", namespace, name, level), name, call)
     known_id = None if entry_id is None else _entry_id("entry_id", entry_id)
-    content = {"value": value} if headers and isinstance(value, str) else \
-        {"base64": base64.b64encode(body).decode()}
-    line = {"op": "append", **_ttl(ttl), **content,
-            **{header.lower(): text for header, text in headers.items()}}
-    # After a weak append, a repetition could get another id, and make each copy twice.
-    original = dataclasses.replace(
-        request, ask={"level": "all" if request.ask.get("level") == "all" else "strong"})
-    return _fan_out(sender, request, line, followers, call, known_id, lambda: str(
-        sender.write("append", original, call, name, is_exact=True).json()["id"]))
+    request = post.to_author("POST", "", query=_ttl(ttl), headers=headers, body=body)
+
+    def append_or_compare() -> str:
+        if known_id is None:
+            answer = sender.write("append", request, call, name, is_exact=True)
+            new_id = str(answer.json()["id"])
+            if "idempotent-replayed" in answer.headers:
+                post.is_gone = not post.read_original(new_id)
+            return new_id
+        found = post.read_original(known_id)
+        if not found:
+            post.copy(known_id, [name])  # This fails if there never was such a post.
+            post.is_gone = True
+        # Only an entry that was never edited has the start of its id as its ETag.
+        elif known_id[:32] in found.etag and found.value != body:
+            raise ValueError("the value should be that of the entry with this entry_id, because "
+                             "that entry is what gets copied: to change it, call edit_post()")
+        return known_id
+
+    return post.fan_out(followers, len(body), known_id, append_or_compare)
+
+
+def _edit_post(sender: _Sender, namespace: str, name: Key, entry_id: str, value: Union[bytes, str],
+               followers: Followers, content_type: Optional[str], level: Optional[str],
+               call: _Call) -> None:
+    body, headers = _content(value, content_type)
+    post = _Post(sender, _about("POST", "timelines", namespace, name, level), name, call)
+    request = post.to_author("PUT", "/entries/" + _entry_id("id", entry_id), headers=headers,
+                             body=body)
+
+    def edit_original() -> str:
+        sender.write("edit-entry", request, call, name)
+        return entry_id
+
+    post.fan_out(followers, len(body), None, edit_original)
 
 
 def _delete_post(sender: _Sender, namespace: str, name: Key, entry_id: str, followers: Followers,
                  level: Optional[str], call: _Call) -> None:
-    request = _about("DELETE", "timelines", namespace, name, level,
-                     "/entries/" + _entry_id("id", entry_id))
+    post = _Post(sender, _about("POST", "timelines", namespace, name, level), name, call)
+    request = post.to_author("DELETE", "/entries/" + _entry_id("id", entry_id))
 
     def delete_original() -> str:
-        sender.write("delete-entry", request, call, name)
+        # An ETag looks like a short id. A copy to nobody else fails if there never was such a post.
+        if len(entry_id) == 32:
+            post.copy(entry_id, [name])
+        # An edit may have begun during the first delete, but none can after it.
+        for _ in range(2):
+            sender.write("delete-entry", request, call, name)
         return entry_id
 
-    _fan_out(sender, request, {"op": "delete-entry"}, followers, call, None, delete_original)
+    post.fan_out(followers, 0, None, delete_original)
 
 
-def _fan_out(sender: _Sender, request: _Request, line: Dict[str, Any], followers: Followers,
-             call: _Call, entry_id: Optional[str], write_original: Callable[[], str]) -> str:
-    """Writes the author's timeline unless the id is known, and then sends the line for each
-    follower, with that id. Only one batch is in memory at a time."""
-    names = _follower_names(followers)
-    count = max(1, min(BATCH_LINES, BATCH_BYTES // max(1, len(request.body or b""))))
-    line = {**line, **request.ask, "ns": request.namespace}
-    unsent: Optional[List[Key]] = None  # It stays None if reading the names fails.
-    missing: List[Key] = []
-    failure = key = None
-    try:
-        unsent = list(itertools.islice(names, count))
-        entry_id = line["id"] = entry_id or write_original()
-        key, call.key = call.key, None
-        while unsent:
-            call.restart()
-            # A session token for each copy would be costly, and few authors read their copies.
-            sender.namespace(request.namespace, call)
-            call.lane = "" if sender.session.is_relied_on_by(_Line(line)) else "copies"
-            answers = _batch(sender, ({**line, "key": one} for one in unsent), call, True)
-            failed = [(one, answer) for one, answer in zip(unsent, answers) if "problem" in answer]
-            missing += [one for one, _ in failed]
-            unsent = []
-            for _, answer in failed:
-                # A refusal concerns one name, but an outage would hold up each further batch.
-                is_outage = _is_passing(answer["status"], _slug(answer["problem"]))
-                if is_outage or not failure:
-                    failure = _error(answer["problem"], answer["status"], "unknown")
-                if is_outage:
-                    raise failure
-            unsent = None
+@dataclasses.dataclass
+class _Post:
+    """One call for a post. `timeline` has the author's path, and the level of the copies."""
+
+    sender: _Sender
+    timeline: _Request
+    author: Key
+    call: _Call
+    # The author may only have trimmed a repeated post, so its delete must not be copied.
+    is_gone: bool = False
+
+    def to_author(self, method: str, rest: str, **members: Any) -> _Request:
+        """Copies are made from a strong read, which could miss a weak write. After a weak append, a
+        repetition could also get another id, and make each copy twice."""
+        level = "all" if self.timeline.ask.get("level") == "all" else "strong"
+        return dataclasses.replace(self.timeline, method=method, path=self.timeline.path + rest,
+                                   ask={"level": level}, **members)
+
+    def copy(self, entry_id: str, names: List[Key]) -> None:
+        call = self.sender.begin(self.call.timeout, self.call.tell)
+        request = dataclasses.replace(
+            self.timeline, path=f"{self.timeline.path}/entries/{entry_id}:copy", has_keys=True,
+            headers={"Content-Type": "application/json"}, body=_body_of_names(names))
+        self.sender.namespace(request.namespace, call)
+        # A session that knew of weak copies would need every node, and few authors read theirs.
+        if not self.sender.session.is_relied_on_by(request):
+            call.lane, request = "copies", dataclasses.replace(request, namespace="", is_timed=True)
+        self.sender.write("copy", request, call, None if call.lane else self.author)
+
+    def fan_out(self, followers: Followers, size: int, entry_id: Optional[str],
+                prepare_original: Callable[[], str]) -> str:
+        """Has the author's entry written, or checked if its id is known, and then copied. Only the
+        names of one request are in memory at a time."""
+        names = _follower_names(followers)
+        count = max(1, min(BATCH_LINES, BATCH_BYTES // max(1, size)))
+        unsent: Optional[List[Key]] = None  # It stays None if reading the names fails.
+        refused: List[Key] = []
+        refusal, has_written = None, entry_id is None
+        try:
             unsent = list(itertools.islice(names, count))
-        if failure:
-            raise failure
-        return entry_id
-    except QuorateError as last:
-        error = last if entry_id is None else _recast(
-            last, "unknown", " The author's timeline is done, but not those of all followers.")
-        error.entry_id, error.idempotency_key = entry_id, key or call.key
-        with contextlib.suppress(Exception):  # An iterator that fails now must not hide the error.
-            if unsent is not None:
-                error.missing = [*missing, *unsent, *names]
-        raise error from None
-    except BaseException as other:  # It keeps its class, but the caller has to be able to go on.
-        vars(other).update(idempotency_key=key or call.key, entry_id=entry_id, missing=None)
-        raise
+            entry_id = prepare_original()
+            while unsent and not self.is_gone:
+                last_refusal = self._copy_allowed(entry_id, unsent, refused)
+                refusal, has_written, unsent = refusal or last_refusal, True, None
+                unsent = list(itertools.islice(names, count))
+            if refusal:
+                raise refusal
+            return entry_id
+        except QuorateError as last:
+            is_plain = entry_id is None or last.slug in TOO_LATE and not has_written
+            error = last if is_plain else _recast(
+                last, "unknown", " The author's timeline is done, but not those of all followers.")
+            error.entry_id, error.idempotency_key = entry_id, self.call.key
+            with contextlib.suppress(Exception):  # An iterator that fails now must not hide it.
+                if unsent is not None:
+                    error.missing = [*refused, *unsent, *names]
+            raise error from None
+        except BaseException as other:  # It keeps its class, but the caller must be able to go on.
+            vars(other).update(idempotency_key=self.call.key, entry_id=entry_id, missing=None)
+            raise
+
+    def _copy_allowed(self, entry_id: str, unsent: List[Key], refused: List[Key]) \
+            -> Optional[QuorateError]:
+        """Takes names out of `unsent` as they are done. One name that is refused must not hold up
+        the others, so it is found by halving, and goes to `refused`. Returns the first refusal."""
+        count, refusal, may_read = len(unsent), None, False
+        while unsent:
+            try:
+                self.copy(entry_id, unsent[:count])
+            except QuorateError as error:
+                if error.slug not in NAME_REFUSALS:
+                    raise
+                if not may_read:  # Without that right, every name would be refused.
+                    self.read_original(entry_id)
+                    may_read = True
+                if count > 1:
+                    count = (min(count, len(unsent)) + 1) // 2
+                    continue
+                refused.append(unsent.pop(0))
+                refusal = refusal or error
+            else:
+                del unsent[:count]
+                count *= 2
+        return refusal
+
+    def read_original(self, entry_id: str) -> Optional[Value]:
+        request = _about("GET", "timelines", self.timeline.namespace, self.author, "quorum",
+                         f"/entries/{entry_id}")
+        return _find(self.sender, request, self.sender.begin(self.call.timeout, None))
+
+
+def _body_of_names(names: List[Key]) -> bytes:
+    """JSON has no room for a name that is not UTF-8."""
+    with contextlib.suppress(TypeError, UnicodeError):
+        "".join(names).encode()  # type: ignore[arg-type]
+        return _json({"names": names})
+    return _json({"names-base64": [base64.b64encode(_bytes("the name of a timeline", name)).decode()
+                                   for name in names]})
 
 
 def _follower_names(followers: Followers) -> Iterator[Key]:
@@ -104,9 +189,8 @@ def _follower_names(followers: Followers) -> Iterator[Key]:
     if isinstance(followers, AsyncIterable) and _waits() is _TASK_WAITS:
         followers = _awaiting(followers)
     given: Any = followers
-    for one in _several("followers", given) if isinstance(given, Collection) else ():
-        _follower_name(one)
-    return map(_follower_name, _several("followers", given))
+    checked = map(_follower_name, _several("followers", given))
+    return iter(list(checked)) if isinstance(given, Collection) else checked
 
 
 def _follower_name(name: Key) -> Key:

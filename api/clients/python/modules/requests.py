@@ -27,8 +27,9 @@ class _Request:
     """An HTTP request. `namespace` is set if it takes a level and session tokens, and `is_timed` if
     it has no namespace but takes a timeout. It waits up to `wait` seconds for a change. An atomic
     batch has no namespace, but takes tokens: it `joins` the session of its first line's namespace.
-    `has_keys` marks a batch in which every write has its own Idempotency-Key. `names` are those in
-    the body of a read of several, and `lines` those of a transaction."""
+    `has_keys` marks a batch in which every write has its own Idempotency-Key, or a copy, which
+    needs none. `names` are those in the body of a read of several, and `lines` those of a
+    transaction."""
 
     method: str
     path: str

@@ -11,12 +11,14 @@ from typing import Any, Callable, List, Mapping, Optional, Tuple, Type, Union
 from .limits import LEVELS, PAGE, _T
 
 OnReceipt = Optional[Callable[["Receipt"], object]]
+NODE_TIMING = r'\bnode;dur=([0-9.]+);desc="([^"]*)"'
 
 
 @dataclasses.dataclass(frozen=True)
 class Receipt:
     """The replicas' confirmation, with the members of the header Consistency-Receipt.
-    `level` is None if the level was not reached. `bound` is in seconds."""
+    `level` is None if the level was not reached. `bound` is in seconds. `request_id` finds the
+    request in the proxy's logs, and `timing` is its header Server-Timing."""
 
     level: Optional[str] = None
     asked: Optional[str] = None
@@ -41,6 +43,20 @@ class Receipt:
     zones: Tuple[str, ...] = ()
     snapshot: Optional[str] = None
     namespace: Optional[int] = None
+    request_id: Optional[str] = dataclasses.field(default=None, compare=False)
+    timing: Optional[str] = dataclasses.field(default=None, compare=False)
+
+    @property
+    def waited_for(self) -> Optional[str]:
+        """Returns the name of the node for which the proxy has waited longest."""
+        found = re.search(NODE_TIMING, self.timing or "")
+        return found[2] if found else None
+
+    @property
+    def waited(self) -> Optional[float]:
+        """Returns how many seconds the slowest reply of that node took."""
+        found = re.search(NODE_TIMING, self.timing or "")
+        return float(found[1]) / 1000 if found else None
 
     @property
     def fell_back(self) -> bool:
@@ -142,8 +158,13 @@ def _members_of_receipt(text: str) -> Mapping[str, Any]:
     return members
 
 
-def _receipt(text: Optional[str]) -> Optional[Receipt]:
-    return Receipt.parse(text) if text else None
+def _receipt(text: Optional[str], headers: Optional[Mapping[str, str]] = None) -> Optional[Receipt]:
+    """`headers` are those of the answer that has brought it."""
+    receipt = Receipt.parse(text) if text else None
+    if receipt and headers:
+        vars(receipt).update(request_id=headers.get("request-id"),
+                             timing=headers.get("server-timing"))
+    return receipt
 
 
 def _seconds_of_id(entry_id: str) -> float:

@@ -161,6 +161,7 @@ class AsyncQuorate:
     delete_counter = _awaited(Quorate.delete_counter)
     append = _awaited(Quorate.append)
     post = _awaited(Quorate.post)
+    edit_post = _awaited(Quorate.edit_post)
     delete_post = _awaited(Quorate.delete_post)
     delete_entry = _awaited(Quorate.delete_entry)
     delete_timeline = _awaited(Quorate.delete_timeline)

@@ -33,6 +33,10 @@ PLAIN_HEAD = re.compile(r"HTTP/1\.1 [2-5][0-9]{2} [ -~]*(?:\r\n[A-Za-z0-9-]+: [!
 REQUEST_ID = "quorate-"  # every Request-Id that this library sends begins with this
 
 
+def _new_request_id() -> str:
+    return REQUEST_ID + os.urandom(8).hex()
+
+
 class _NotSent(Exception):
     """No connection could be made, so the request was not sent. The cause is an OSError."""
 
@@ -264,7 +268,7 @@ class _Proxy:
                  call: _Call) -> _Answer:
         """Sends a request and reads the answer. Raises _NotSent, OSError or HTTPException."""
         target, seconds = request.attempt(left)
-        own_id = REQUEST_ID + os.urandom(8).hex()
+        own_id = headers.get("Request-Id") or _new_request_id()
         headers = {"Host": self._host, "Request-Id": own_id, "Accept-Encoding": "identity",
                    **headers}
         if request.method != "GET":

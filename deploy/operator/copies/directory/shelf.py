@@ -141,7 +141,8 @@ class Shelf:
             copies_all = archive.manifest.get("job", {}).get("namespaces") == []
             for one in found.values():
                 one.is_over |= one.cluster == archive.manifest.get("cluster") and \
-                    (copies_all or one.namespace in archive.entries)
+                    (copies_all or one.namespace in archive.entries) and \
+                    one.namespace not in archive.manifest.get("half_restored", [])
             for namespace in archive.entries:
                 name = names[backup, namespace]
                 # This moves it to the end.

@@ -26,7 +26,7 @@ from copies.destination.downloading import Download, downloading
 from copies.destination.rclone import is_remote
 from copies.directory.archive import MANIFEST, Archive, Chain, Damaged, Unreadable
 from copies.directory.shelf import LATEST, History, Shelf, is_shelf, tell_chain, time_of
-from copies.restore.verdict import Evidence, Finding
+from copies.restore.verdict import Evidence, Finding, judge_left_out
 from terminal.progress import warn
 
 # This is called before the files of these entries are read.
@@ -187,9 +187,10 @@ def choose_backups(directory: str, names: Optional[List[str]], is_restore: bool 
 def open_one(directory: str, names: Optional[List[str]], fetch: Fetch) -> Choice:
     archive = Archive(directory).hold()
     fetch(archive, entries := choose(archive.namespaces, names, directory))
-    return Choice(archive.chains(entries), [], dict.fromkeys(
-        [] if names else archive.manifest.get("trimmed", []),
-        (Finding.INCOMPLETE, "--keep has deleted it from this backup")))
+    return Choice(archive.chains(entries), [], {} if names else {
+        **judge_left_out(archive.manifest),
+        **dict.fromkeys(archive.manifest.get("trimmed", []),
+                        (Finding.INCOMPLETE, "--keep has deleted it from this backup"))})
 
 
 def refuse_lack(folder: pathlib.Path, names: List[str]) -> Failure:

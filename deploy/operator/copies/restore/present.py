@@ -18,10 +18,11 @@ Place = Tuple[int, bytes]
 
 
 class Present:
-    """A bitmap of the backup's lines that the cluster already has, and that need not be sent."""
+    """A bitmap of the backup's lines that the cluster already has, and that need not be sent.
+    `is_empty` says that the cluster has nothing at all there."""
 
     def __init__(self) -> None:
-        self.count = 0
+        self.count, self.is_empty = 0, True
         self._bits = bytearray()
 
     def add(self, line: int) -> None:

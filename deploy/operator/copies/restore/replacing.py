@@ -115,7 +115,7 @@ class Replacement:
     def check(self) -> None:
         for subject, _ in self._find_differences(self._read_cluster()):
             raise Failure(f"{subject} of {self._name} is not as in the backup, although all was "
-                          "written\n  What to do: stop the clients that write there.")
+                          "written")
 
 
 def check_room(connections: Connections, parts: List[Replacement]) -> None:

@@ -34,6 +34,11 @@ def judge_entries(entries: List[Document]) -> Evidence:
                             lack) for entry in entries}
 
 
+def judge_left_out(manifest: Document) -> Evidence:
+    return dict.fromkeys(manifest.get("half_restored", []), (
+        Finding.INCOMPLETE, "it was left out of the backup, because a restore had closed it"))
+
+
 def describe_lack(entry: Document) -> str:
     if missing := entry.get("missing_partitions"):
         return f"the backup lacks {quantity(len(missing), 'partitions')}, which had no quorum"

@@ -19,17 +19,23 @@ function noticeRefusal(status, token) {
     startAgain({refusal: 'The proxy refused that token. It is wrong, or has been revoked.'});
 }
 
-// The id is the one that quorate token list shows. Browsers compute it only on HTTPS or loopback.
-async function showLogin() {
+function showLogin() {
   const token = sessionStorage.getItem('token'), refusal = sessionStorage.getItem('refusal');
   sessionStorage.removeItem('refusal');
   $('token-refused').textContent = refusal ?? '';
   $('login').hidden = !refusal;
   $('signed-in').hidden = !token;
-  if (!token) return;
+  if (token) $('who').textContent = 'Signed in with a token';
+}
+
+// Several tokens can have one name, so the id is shown too, as quorate token list has it. Browsers
+// compute it only on HTTPS or loopback.
+async function showIdentity(name) {
+  const token = sessionStorage.getItem('token');
+  if (!token || !name) return;
   const sha256 = await crypto.subtle?.digest('SHA-256', new TextEncoder().encode(token));
   const id = sha256 && hex(new Uint8Array(sha256)).slice(0, ID_DIGITS);
-  $('who').textContent = id ? `Signed in with the token ${id}` : 'Signed in with a token';
+  $('who').textContent = `Signed in as ${name}${id ? `, with the token ${id}` : ''}`;
 }
 
 $('login').addEventListener('submit', event => {

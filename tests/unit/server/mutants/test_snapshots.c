@@ -1,6 +1,7 @@
 /* A node's part in snapshots: how long it pauses, and when it lets one go. */
-#include "harness.h"
 #include "quorate/snapshot.h"
+#include "quorate/testpoints.h"
+#include "tests/unit/server/harness.h"
 
 #define MS UINT64_C(1000)
 #define SILENT UINT8_MAX
@@ -51,6 +52,40 @@ SERVER_TEST(a_pause_begins_after_the_commit_under_way)
     assert_int_equal(ask_step(h, QUO_SNAPSHOT_RESUME, 1), QUO_OK);
     pass_time(h, 0);
     expect(h, during, QUO_OK);
+}
+
+/* Returns how many versions the node names when it is asked about this one. */
+static size_t count_vouched(struct harness *h, uint64_t n)
+{
+    uint8_t versions[2 * QUO_VERSION_SIZE], body[128];
+    const struct quo_msg_snapshot message = {
+        QUO_SNAPSHOT_ACCEPTED, {1, 1}, quo_slice(versions, sizeof versions)};
+
+    quo_version_encode(version_of(n), versions);
+    quo_version_encode(version_of(n), versions + QUO_VERSION_SIZE);
+    quo_msg_snapshot_encode(&message, body);
+    send_frame(h, QUO_MESSAGE_SNAPSHOT, body, quo_msg_snapshot_size(&message));
+    assert_int_equal(last_other(h)->snapshots.status, QUO_OK);
+    return last_other(h)->snapshots.bytes.len / QUO_VERSION_SIZE;
+}
+
+SERVER_TEST(a_node_vouches_for_what_it_has_put_on_disk_since_its_pause)
+{
+    struct harness *h = *state;
+
+    take_snapshot(h, 1);
+    acc(h, "a", 5);
+    assert_int_equal(count_vouched(h, 5), 0);
+    pass_time(h, 1);
+    const uint64_t refused = acc(h, "a", 4);
+    pass_time(h, 1);
+    expect(h, refused, QUO_NACK);
+    assert_int_equal(count_vouched(h, 5), 1);
+    assert_int_equal(count_vouched(h, 4), 0);
+    quo_mutant_planted = QUO_MUTANT_SNAPSHOT_ACCEPTED_ALL;
+    const size_t count = count_vouched(h, 4);
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    assert_int_equal(count, 1);
 }
 
 SERVER_TEST(a_pause_ends_by_itself_however_many_join_it)

@@ -3,8 +3,8 @@
  *
  * Threads: the loop's, except for quo_map_keeper_read_file.
  */
-#ifndef QUORATE_MAP_KEEPER_H
-#define QUORATE_MAP_KEEPER_H
+#ifndef QUORATE_API_MAP_IO_MAP_KEEPER_H
+#define QUORATE_API_MAP_IO_MAP_KEEPER_H
 
 #include "quorate/map_sharing.h"
 
@@ -20,6 +20,8 @@ struct quo_map_keeper_options {
     /* Returns NULL if the program accepts the map. Otherwise writes the objection and a remedy to
      * `out`, and returns it. May be NULL. */
     const char *(*object)(void *context, const struct quo_map *newer, char *out, size_t size);
+    /* Returns the oldest protocol version among the program and its peers. */
+    uint32_t (*oldest_peer)(void);
     /* Called when the most recently read map file has been accepted or refused. May be NULL. */
     void (*on_file_judged)(void *context);
     /* These two are as in quo_map_sharing_options. */

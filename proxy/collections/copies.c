@@ -1,0 +1,187 @@
+/* Writes a post's record, which may be a tombstone, to many timelines. No copy takes a version from
+ * the clock, so it makes no difference when it arrives, or how often. */
+#include "proxy/collections/post.h"
+#include "proxy/service/nodes/windows.h"
+#include "quorate/testpoints.h"
+
+#define WINDOW_COPIES 256u /* At most so many copies are under way at once. */
+
+struct copying;
+
+struct copy {
+    struct copying *copying;
+    struct quo_slice name;
+};
+
+struct copying {
+    struct quo_job job;
+    quo_copy_fn *answer;
+    void *context;
+    struct quo_entry_id id;
+    struct quo_request write; /* This is the same for each copy, except for its key. */
+    struct quo_version gate;  /* This is the gate of the original's replicas. */
+    uint32_t count, next, pending;
+    bool may_have_effect;
+    struct quo_slice failed;
+    struct quo_response response;
+    struct quo_receipt read; /* The original was read with this receipt. */
+    struct copy copies[];    /* The names, the content type and the value follow them. */
+};
+
+static bool has_failed(const struct copying *c)
+{
+    return c->response.verdict != QUO_VERDICT_WRITTEN;
+}
+
+static void finish(struct copying *c)
+{
+    struct quo_response *response = &c->response;
+
+    if (has_failed(c))
+        quo_job_fail(response, response->verdict,
+                     c->may_have_effect ? QUO_UNKNOWN : QUO_NOT_APPLIED, response->refusal);
+    if (response->receipt.n == 0)
+        response->receipt = c->read;
+    else
+        quo_receipt_count(&response->receipt.round_trips, c->read.round_trips);
+    response->receipt.level = quo_job_level(&c->write.consistency, &response->receipt);
+    response->elapsed_us = quo_job_elapsed_us(&c->job);
+    if (quo_job_answers(&c->job))
+        c->answer(c->context, &(struct quo_copy_answer){response, c->failed});
+    quo_job_end(&c->job);
+}
+
+static void fail(const struct copy *copy, const struct quo_response *response)
+{
+    struct copying *c = copy->copying;
+
+    if (has_failed(c))
+        return;
+    c->failed = copy->name;
+    c->response = (struct quo_response){
+        .verdict = response->verdict, .refusal = response->refusal, .receipt = response->receipt};
+}
+
+static void on_copied(void *context, const struct quo_response *response);
+
+static enum quo_status submit_copy(struct copying *c, struct copy *copy)
+{
+    uint8_t key[QUO_TIMELINE_KEY_MAX];
+    struct quo_request request = c->write;
+
+    /* [O9] */
+    if (request.naming == QUO_NAMED_SO && quo_version_compare(request.version, c->gate) <= 0)
+        return QUO_NACK;
+    request.key = quo_slice(key, quo_entry_key(copy->name, &c->id, key));
+    return quo_job_submit(&c->job, &request, on_copied, copy);
+}
+
+/* [B21] Returns how many copies may be under way now. */
+static uint64_t window_of(const struct copying *c)
+{
+    const struct quo_windows *windows = quo_service_get_congestion_windows(c->job.service);
+    const uint64_t share = quo_windows_size_for_waits(windows, quo_mono_us(c->job.env));
+    /* This includes weak copies that were answered before a write quorum had them. */
+    const uint64_t used = windows->of[c->write.ns - c->job.map->namespaces].used[0];
+    const uint64_t room =
+        QUO_MIN(share - QUO_MIN(used, share), (uint64_t)c->count * QUO_COST_REQUEST);
+    const uint64_t cost = QUO_MAX(c->write.write.value.len, QUO_COST_REQUEST);
+
+    return QUO_MIN(QUO_MAX(room / cost, 1), WINDOW_COPIES);
+}
+
+static void begin_copies(struct quo_job *job)
+{
+    struct copying *c = QUO_CONTAINER_OF(job, struct copying, job);
+    const uint64_t window = window_of(c);
+
+    while (c->next < c->count && c->pending < window && !has_failed(c)) {
+        struct copy *copy = &c->copies[c->next++];
+        const enum quo_status status = submit_copy(c, copy);
+        if (status == QUO_OK)
+            c->pending++;
+        else
+            fail(copy, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
+    }
+    if (c->pending == 0)
+        finish(c);
+}
+
+static void on_copied(void *context, const struct quo_response *response)
+{
+    const struct copy *copy = context;
+    struct copying *c = copy->copying;
+
+    c->pending--;
+    c->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
+    if (response->verdict != QUO_VERDICT_WRITTEN)
+        fail(copy, response);
+    else if (!has_failed(c))
+        quo_job_beside(&c->response.receipt, &response->receipt);
+    /* An operation would get a moment even if the time is over, and so go on without end. */
+    if (c->next < c->count && quo_mono_us(c->job.env) >= c->job.deadline_us)
+        fail(&c->copies[c->next],
+             &(struct quo_response){.verdict = QUO_VERDICT_TIMEOUT, .receipt = response->receipt});
+    begin_copies(&c->job);
+}
+
+/* [O7] [O8] Keeps the content type and the value at `at`. */
+static struct quo_request write_of_copy(const struct quo_copy_request *request, uint8_t *at)
+{
+    const struct quo_record *record = &request->original->response->record;
+    const bool is_deleted = request->original->response->verdict == QUO_VERDICT_ABSENT;
+    const bool is_first =
+        !is_deleted && quo_version_equal(record->version, request->original->id.version);
+    struct quo_request write = {
+        .type = is_deleted ? QUO_REQUEST_DELETE : QUO_REQUEST_PUT,
+        .ns = request->post.ns,
+        .collection = QUO_COLLECTION_TIMELINE,
+        .naming = QUO_NAMED_SO,
+        .version = is_first ? quo_entry_copy_version(request->post.id.version, record->version)
+                            : record->version,
+        .consistency = request->consistency,
+    };
+
+    if (is_first ? QUO_MUTANT(COPY_BY_CLOCK) : QUO_MUTANT(CHANGE_COPIED_BY_CLOCK)) {
+        write.naming = QUO_NAMED_BY_KEY;
+        write.version = QUO_VERSION_NONE;
+    }
+    write.write.content_type = quo_slice_put(&at, record->content_type);
+    write.write.value = quo_slice_put(&at, record->value);
+    quo_write_keep_expiry(&write.write, record);
+    if (QUO_MUTANT(COPY_OUTLIVES_POST))
+        write.write.ends_ms = write.write.ttl_ms = 0;
+    return write;
+}
+
+enum quo_status quo_service_copy_original(struct quo_service *service,
+                                          const struct quo_copy_request *request,
+                                          quo_copy_fn *answer, void *context,
+                                          struct quo_job **ret_job)
+{
+    const struct quo_response *original = request->original->response;
+    const size_t size = original->record.content_type.len + original->record.value.len;
+    size_t bytes = size + request->name_count * sizeof(struct copy);
+    struct quo_job *job = NULL;
+
+    QUO_REQUIRE(quo_original_has_record(request->original));
+    QUO_REQUIRE(request->name_count <= QUO_NAMES_MAX);
+    for (uint32_t i = 0; i < request->name_count; i++)
+        bytes += request->names[i].len;
+    const enum quo_status status = quo_job_new(service, sizeof(struct copying) + bytes, bytes,
+                                               request->consistency.timeout_ms, &job);
+    if (status != QUO_OK)
+        return status;
+    struct copying *c = QUO_CONTAINER_OF(job, struct copying, job);
+    uint8_t *at = (uint8_t *)&c->copies[request->name_count];
+    c->answer = answer;
+    c->context = context;
+    c->id = request->post.id;
+    c->gate = original->gate;
+    c->read = original->receipt;
+    c->response = (struct quo_response){.verdict = QUO_VERDICT_WRITTEN, .outcome = QUO_APPLIED};
+    for (; c->count < request->name_count; c->count++)
+        c->copies[c->count] = (struct copy){c, quo_slice_put(&at, request->names[c->count])};
+    c->write = write_of_copy(request, at);
+    return quo_job_start(job, begin_copies, ret_job);
+}
