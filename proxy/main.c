@@ -9,8 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "api/runtime/machine.h"
-#include "api/runtime/reload.h"
+#include "api/shared/runtime/machine.h"
+#include "api/shared/runtime/reload.h"
 #include "made/build_name.h"
 #include "proxy/program/access_rules.h"
 #include "proxy/program/newest_map.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "api/map/io/program_map.h"
+#include "api/shared/map/io/program_map.h"
 #include "quorate/kept_map.h"
 #include "quorate/program.h"
 

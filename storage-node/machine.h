@@ -5,7 +5,7 @@
 #ifndef QUORATE_NODE_MACHINE_H
 #define QUORATE_NODE_MACHINE_H
 
-#include "api/runtime/machine.h"
+#include "api/shared/runtime/machine.h"
 #include "storage-node/settings.h"
 
 /* The settings of these names, with a number in place of each "auto". */

@@ -1,5 +1,5 @@
 /* Port: time and chance, as a driver sees them. One instance per thread.
- * Real: api/runtime/. Simulated: tests/sim/. */
+ * Real: api/shared/runtime/. Simulated: tests/sim/. */
 #ifndef QUORATE_ENV_H
 #define QUORATE_ENV_H
 

@@ -1,4 +1,4 @@
-/* Port: work handed from any thread to the one that runs a loop. Real: api/runtime/loop. */
+/* Port: work handed from any thread to the one that runs a loop. Real: api/shared/runtime/loop. */
 #ifndef QUORATE_MAILBOX_H
 #define QUORATE_MAILBOX_H
 

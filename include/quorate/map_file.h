@@ -17,7 +17,7 @@
  *   "entries": ["7:0,1,2", "9:0,1,2>0,1,3", ...], "entries_check": "hex64",
  *   "wanted": ["17:0,1,3", ...]
  *
- * Entries stand in the order of the partitions, each as api/map/entry_text.h has it; a list
+ * Entries stand in the order of the partitions, each as api/shared/map/entry_text.h has it; a list
  * that does not fit its check was changed by hand, and is refused. `wanted` names the partitions
  * that a plan has still to move, and the nodes that they should have; a plan without it, as earlier
  * releases wrote it, is thought out anew.

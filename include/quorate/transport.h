@@ -1,5 +1,5 @@
 /* Port: frames to and from peers. One instance per thread; all calls and callbacks in that thread.
- * Real: api/runtime/ (TCP). Simulated: tests/sim/.
+ * Real: api/shared/runtime/ (TCP). Simulated: tests/sim/.
  *
  * In a proxy a peer is the index of a node in the cluster map, and its connection is made and kept
  * by the transport. In a node a peer is an accepted connection; its number is never used twice.

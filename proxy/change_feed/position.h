@@ -13,7 +13,7 @@
 #ifndef QUORATE_CHANGES_POSITION_H
 #define QUORATE_CHANGES_POSITION_H
 
-#include "api/rpc/lines.h"
+#include "api/shared/rpc/lines.h"
 
 #define QUO_POSITION_BYTES_MAX (15u + 18u * (2 * QUO_NODES_MAX + 1))
 #define QUO_POSITION_TEXT_MAX ((QUO_POSITION_BYTES_MAX + 2) / 3 * 4)

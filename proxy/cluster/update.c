@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "api/base/list.h"
-#include "api/map/io/program_map.h"
-#include "api/map/keeping.h"
+#include "api/shared/base/list.h"
+#include "api/shared/map/io/program_map.h"
+#include "api/shared/map/keeping.h"
 #include "proxy/cluster/rules/plan.h"
 #include "proxy/service/nodes/survey.h"
 #include "quorate/collection.h"

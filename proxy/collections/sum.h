@@ -3,7 +3,7 @@
 #ifndef QUORATE_COLLECTIONS_SUM_H
 #define QUORATE_COLLECTIONS_SUM_H
 
-#include "api/rpc/deferred.h"
+#include "api/shared/rpc/deferred.h"
 #include "proxy/service/jobs.h"
 
 struct quo_sum_request {

@@ -1,6 +1,6 @@
 #include "proxy/coordinator/consistency.h"
 
-#include "api/map/sentence.h"
+#include "api/shared/map/sentence.h"
 #include "proxy/coordinator/tally.h"
 #include "quorate/testpoints.h"
 

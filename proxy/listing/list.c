@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "proxy/listing/held.h"
 #include "quorate/testpoints.h"
 

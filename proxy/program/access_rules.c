@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "api/runtime/read_file.h"
-#include "api/runtime/reload.h"
+#include "api/shared/runtime/read_file.h"
+#include "api/shared/runtime/reload.h"
 #include "proxy/access/file/access_file.h"
 #include "proxy/http/cluster/tokens.h"
 #include "proxy/program/newest_map.h"

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "api/map/io/program_map.h"
+#include "api/shared/map/io/program_map.h"
 #include "proxy/program/settings.h"
 #include "proxy/program/workers.h"
 #include "quorate/kept_map.h"

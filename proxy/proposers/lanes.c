@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "proxy/proposers/seats.h"
 
 /* Room for the frames of an ordinary turn. A frame that is larger has a chunk to itself. */

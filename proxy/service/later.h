@@ -3,7 +3,7 @@
 #ifndef QUORATE_SERVICE_LATER_H
 #define QUORATE_SERVICE_LATER_H
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 
 struct quo_service;
 struct quo_later;

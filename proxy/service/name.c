@@ -1,7 +1,7 @@
 #include "proxy/service/name.h"
 
 #define XXH_INLINE_ALL
-#include "api/base/name_hash.h"
+#include "api/shared/base/name_hash.h"
 
 /* Any odd number with evenly spread bits gives each namespace its own offset. */
 #define NAMESPACE_STEP UINT64_C(0x9e3779b97f4a7c15)

@@ -1,4 +1,4 @@
-#include "api/runtime/reload.h"
+#include "api/shared/runtime/reload.h"
 #include "storage-node/admin/admin.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "storage-node/background/internal.h"
 
 #define OURS_BYTES_MAX (1024u * 1024)

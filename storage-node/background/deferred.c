@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/rpc/deferred.h"
+#include "api/shared/rpc/deferred.h"
 #include "quorate/own_namespace.h"
 #include "storage-node/background/internal.h"
 

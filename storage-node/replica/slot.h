@@ -6,7 +6,7 @@
 #ifndef QUORATE_NODE_REPLICA_SLOT_H
 #define QUORATE_NODE_REPLICA_SLOT_H
 
-#include "api/base/period.h"
+#include "api/shared/base/period.h"
 #include "quorate/record.h"
 #include "quorate/slot.h"
 #include "storage-node/replica/replica.h"

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "quorate/base.h"
 
 struct quo_arena_chunk {

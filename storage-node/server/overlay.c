@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #define XXH_INLINE_ALL
-#include "api/base/name_hash.h"
+#include "api/shared/base/name_hash.h"
 
 #define FIRST_BUCKETS 1024u
 

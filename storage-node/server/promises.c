@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "quorate/limits.h"
 
 #define SHORT_KEY 64u /* the structs of keys up to this many bytes are reused */

@@ -1,7 +1,7 @@
 /* Reads of what the engine holds: at once when it is in memory, else off the loop. */
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "storage-node/server/internal.h"
 
 static enum quo_status parse_record(const struct quo_pinned *pinned, struct quo_replica_view *view)

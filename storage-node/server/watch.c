@@ -9,7 +9,7 @@
  */
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "quorate/collection.h"
 #include "quorate/testpoints.h"
 #include "storage-node/server/internal.h"

@@ -1,6 +1,6 @@
 /* A damaged block of a table: what is read is whole or an error, what is missing is told, and the
  * store goes on without the block. */
-#include "api/base/derived_keys.h"
+#include "api/shared/base/derived_keys.h"
 #include "tests/conformance/engine_fixture.h"
 
 #include <dirent.h>

@@ -112,7 +112,7 @@ class ChangedSettings(unittest.TestCase):
 
     def test_all_settings_are_listed_here(self):
         members = re.findall(r'\{"(\w+)", \w+, \w+, AT\(quo_namespace,',
-                             (ROOT / "api/map/members.c").read_text())
+                             (ROOT / "api/shared/map/members.c").read_text())
         settings = re.findall(r"^QUO_(?!FORMER)[A-Z]+\(\s*(\w+),",
                               (ROOT / "storage-node/config.def").read_text(), re.MULTILINE)
         self.assertEqual({name for name in members + settings if not UNRELATED.fullmatch(name)},

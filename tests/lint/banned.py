@@ -25,7 +25,7 @@ PROGRAMS = {
     "time": "time comes from env.h", "gettimeofday": "time comes from env.h",
 }
 # The port itself: here chance and time enter.
-PORT_FOLDER = "api/runtime/"
+PORT_FOLDER = "api/shared/runtime/"
 
 
 def check(tree):

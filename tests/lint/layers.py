@@ -13,17 +13,17 @@ OWNERS = {
     "mutants.def": "quo_base",
     "probes.def": "quo_base",
     "histogram.h": "quo_base",
-    "version.h": "quo_version",
-    "record.h": "quo_version",
-    "ring.h": "quo_version",
-    "slot.h": "quo_version",
-    "scan.h": "quo_version",
+    "version.h": "quo_records",
+    "record.h": "quo_records",
+    "ring.h": "quo_records",
+    "slot.h": "quo_records",
+    "scan.h": "quo_records",
     "cluster.h": "quo_map",
     "closing.h": "quo_map",
     "moving.h": "quo_map",
     "snapshot.h": "quo_map",
     "collection.h": "quo_map",
-    "note.h": "quo_version",
+    "note.h": "quo_records",
     "member.h": "quo_map",
     "own_namespace.h": "quo_map",
     "rpc.h": "quo_rpc",
@@ -52,7 +52,7 @@ OWNERS = {
     "member_tls.h": "quo_runtime",
 }
 # Folders that hold decisions only: no port, no clock, no memory of their own.
-PURE = {"quo_base", "quo_version", "quo_map", "quo_rpc", "quo_access", "quo_session",
+PURE = {"quo_base", "quo_records", "quo_map", "quo_rpc", "quo_access", "quo_session",
         "quo_collection_rules",
         "quo_coordinator", "quo_replica", "quo_antientropy", "quo_handoff", "quo_gc",
         "quo_catch_up"}
@@ -65,7 +65,7 @@ PURE_SYSTEM = {"inttypes.h", "limits.h", "stdarg.h", "stdatomic.h", "stdbool.h",
 # What else a thinker may include, by the start of the name.
 THINKER_SYSTEM = ("stdlib.h", "yajl/")
 # What single files may include besides. The one place that may write to stderr and abort:
-FILE_SYSTEM = {"api/check.c": {"stdlib.h", "unistd.h"},
+FILE_SYSTEM = {"api/shared/check.c": {"stdlib.h", "unistd.h"},
                 # The one place that knows the calendar. It reads no clock, as `symbols` checks.
                 "proxy/text/moment.c": {"time.h"},
                 # The one place that signs.

@@ -7,15 +7,16 @@ RULES = [
     (re.compile(r"^rocksdb/"), re.compile(r"^storage-node/engine/rocksdb/\w+_rocksdb\.[ch]$"),
      "files of storage-node/engine/rocksdb named *_rocksdb.c"),
     (re.compile(r"^yajl/"),
-     re.compile(r"^(api/map/io|proxy/http|proxy/text|proxy/cluster/state/etcd)/"),
-     "api/map/io, proxy/http, proxy/text, proxy/cluster/state/etcd"),
+     re.compile(r"^(api/shared/map/io|proxy/http|proxy/text|proxy/cluster/state/etcd)/"),
+     "api/shared/map/io, proxy/http, proxy/text, proxy/cluster/state/etcd"),
     (re.compile(r"^curl/"), re.compile(r"^proxy/cluster/state/etcd/client_curl\.c$"),
      "proxy/cluster/state/etcd/client_curl.c"),
-    (re.compile(r"^libconfig\.h$"), re.compile(r"^(api/runtime|proxy/access/file)/"),
-     "api/runtime, proxy/access/file"),
+    (re.compile(r"^libconfig\.h$"), re.compile(r"^(api/shared/runtime|proxy/access/file)/"),
+     "api/shared/runtime, proxy/access/file"),
     (re.compile(r"^openssl/"),
-     re.compile(r"^(api/runtime/(\w+_openssl\.c|tls_internal\.h)|proxy/session/token_text\.c)$"),
-     "files of api/runtime named *_openssl.c, proxy/session/token_text.c"),
+     re.compile(r"^(api/shared/runtime/(\w+_openssl\.c|tls_internal\.h)"
+                r"|proxy/session/token_text\.c)$"),
+     "files of api/shared/runtime named *_openssl.c, proxy/session/token_text.c"),
 ]
 
 

@@ -6,6 +6,9 @@ import subprocess
 from tree import NoHistory
 
 FIRST_RELEASE = "ad14f02"
+# Git does not recognise a file that was moved after half of it had changed. Each pair is a pattern
+# for the beginning of today's paths, and the folder that the first release had in its place.
+MOVED = (("api/shared/records/", "api/version/"), ("api/shared/", "api/"))
 
 
 def new_files(tree, suffixes):
@@ -16,8 +19,11 @@ def new_files(tree, suffixes):
     if run.returncode != 0:
         raise NoHistory(f"git does not know {FIRST_RELEASE}, after which files are new: fetch the "
                         f"whole history (git fetch --unshallow)")
+    first = set(subprocess.check_output(["git", "ls-tree", "-r", "--name-only", FIRST_RELEASE],
+                                        cwd=tree.root, text=True).splitlines())
     return sorted(path for path in run.stdout.splitlines()
-                  if path.endswith(suffixes) and (tree.root / path).exists())
+                  if path.endswith(suffixes) and (tree.root / path).exists()
+                  and first.isdisjoint(re.sub(f"^{now}", then, path) for now, then in MOVED))
 
 
 def changed_since_release(tree):

@@ -37,17 +37,17 @@ from tree import CannotRun, DoesNotApply, NoHistory, Tree
 
 CMAKE = """
 quo_layer(quo_base api)
-quo_layer(quo_version api/version DEPENDS quo_base)
-quo_layer(quo_runtime api/runtime DEPENDS quo_version
+quo_layer(quo_records api/shared/records DEPENDS quo_base)
+quo_layer(quo_runtime api/shared/runtime DEPENDS quo_records
     PkgConfig::H2O)
-quo_layer(quo_coordinator proxy/coordinator DEPENDS quo_version)
+quo_layer(quo_coordinator proxy/coordinator DEPENDS quo_records)
 quo_layer(quo_change proxy/change DEPENDS quo_coordinator PkgConfig::YAJL)
 quo_layer(quo_service proxy/service DEPENDS quo_change)
 quo_layer(quo_seats proxy/seats DEPENDS quo_service quo_runtime)
 quo_layer(quo_http proxy/http DEPENDS quo_service quo_runtime)
 add_executable(quorate-proxy proxy/main.c)
 target_link_libraries(quorate-proxy PRIVATE quo_http)
-quo_layer(quo_replica storage-node/replica DEPENDS quo_version)
+quo_layer(quo_replica storage-node/replica DEPENDS quo_records)
 """
 # An `if` that decides nothing.
 FLAWED = "int f(int a);\nint f(int a)\n{\n    if (a == 0);\n    return 1;\n}\n"
@@ -146,7 +146,7 @@ class LayersTest(Planted):
         self.assert_found(layers, "proxy/main.c", '#include "tests/support/fake.h"\n', "tests")
 
     def test_io_in_pure(self):
-        self.assert_found(layers, "api/version/clock.c", "#include <time.h>\n", "time.h")
+        self.assert_found(layers, "api/shared/records/clock.c", "#include <time.h>\n", "time.h")
 
     def test_io_in_driver(self):
         self.assert_found(layers, "proxy/service/send.c", "#include <sys/socket.h>\n", "socket")
@@ -200,7 +200,7 @@ class SymbolsTest(Planted):
         subprocess.run(["ar", "rcs", f"lib{layer}.a", f"{name}.c.o"], cwd=out, check=True)
 
     def build_all(self):
-        for layer in ("quo_base", "quo_version", "quo_coordinator", "quo_replica", "quo_change",
+        for layer in ("quo_base", "quo_records", "quo_coordinator", "quo_replica", "quo_change",
                       "quo_service"):
             self.build(layer, f"int {layer}_one(void) {{ return 1; }}", layer)
 
@@ -243,7 +243,7 @@ class SymbolsTest(Planted):
 
     def test_upward_call(self):
         self.build_all()
-        self.build("quo_version", "int quo_service_one(void); int quo_up(void)"
+        self.build("quo_records", "int quo_service_one(void); int quo_up(void)"
                                   "{ return quo_service_one(); }")
         self.assertTrue(self.found("needs quo_service_one"))
 

@@ -4,7 +4,7 @@
  *
  * The cluster must become whole again. Every acknowledged write must then be there. Only if an
  * operator has accepted a loss may those be missing that no surviving replica had. */
-#include "api/map/keeping.h"
+#include "api/shared/map/keeping.h"
 #include "proxy/cluster/rules/advice.h"
 #include "proxy/cluster/rules/partition.h"
 #include "proxy/cluster/state/embedded.h"

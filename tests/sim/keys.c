@@ -1,6 +1,6 @@
 #include <stdlib.h>
 
-#include "api/base/key_group.h"
+#include "api/shared/base/key_group.h"
 #include "sim.h"
 
 #define DIGITS 6u

@@ -1,5 +1,5 @@
 /* The maps, each published in the place of the one before, and read from its text. */
-#include "api/map/io/map_memory.h"
+#include "api/shared/map/io/map_memory.h"
 #include "quorate/map_file.h"
 #include "repeats.h"
 #include "shops.h"
@@ -110,8 +110,8 @@ struct quo_map_snapshot *sim_map_parse(struct sim *sim, struct quo_slice text)
     return snapshot;
 }
 
-/* These three stand in for api/map/io/map_snapshot.c. All processes share the snapshot of a text
- * until the seed ends, because parsing it in each of them would take most of the time. */
+/* These three stand in for api/shared/map/io/map_snapshot.c. All processes share the snapshot of a
+ * text until the seed ends, because parsing it in each of them would take most of the time. */
 
 enum quo_status quo_map_snapshot_parse(struct quo_slice text, struct quo_map_snapshot **ret,
                                        char *why, size_t why_size)

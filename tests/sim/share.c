@@ -1,6 +1,6 @@
-/* Runs api/map/io/map_sharing.c in each process, and does for it what map_keeper.c does in the
- * programs. What it would log as an error is a violation here. */
-#include "api/map/io/program_map.h"
+/* Runs api/shared/map/io/map_sharing.c in each process, and does for it what map_keeper.c does in
+ * the programs. What it would log as an error is a violation here. */
+#include "api/shared/map/io/program_map.h"
 #include "quorate/log.h"
 #include "sim.h"
 

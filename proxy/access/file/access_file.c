@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/runtime/config/parse.h"
-#include "api/runtime/config/scan.h"
-#include "api/runtime/read_file.h"
+#include "api/shared/runtime/config/parse.h"
+#include "api/shared/runtime/config/scan.h"
+#include "api/shared/runtime/read_file.h"
 #include "proxy/access/file/access_parts.h"
 #include "proxy/text/utf8.h"
 #include "quorate/sha256.h"

@@ -3,7 +3,7 @@
 #ifndef QUORATE_CLUSTER_RULES_NAMESPACE_SPEC_H
 #define QUORATE_CLUSTER_RULES_NAMESPACE_SPEC_H
 
-#include "api/map/members.h"
+#include "api/shared/map/members.h"
 
 enum quo_namespace_verb {
     QUO_NAMESPACE_KEEP = 0, /* the plan changes no namespace */

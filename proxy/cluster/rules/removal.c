@@ -1,6 +1,6 @@
 #include "proxy/cluster/rules/removal.h"
 
-#include "api/map/sentence.h"
+#include "api/shared/map/sentence.h"
 #include "quorate/own_namespace.h"
 #include "quorate/testpoints.h"
 

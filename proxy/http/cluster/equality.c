@@ -1,6 +1,6 @@
 #include <inttypes.h>
 
-#include "api/rpc/digest.h"
+#include "api/shared/rpc/digest.h"
 #include "proxy/http/cluster/cluster.h"
 #include "proxy/http/common/write_json.h"
 

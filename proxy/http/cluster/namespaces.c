@@ -2,7 +2,7 @@
  * settings and defaults. Members have the same names as in the map file. */
 #include <inttypes.h>
 
-#include "api/map/members.h"
+#include "api/shared/map/members.h"
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/server/exchange.h"
 

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "api/runtime/reload.h"
+#include "api/shared/runtime/reload.h"
 #include "proxy/access/issued.h"
 #include "proxy/http/health/slow.h"
 #include "quorate/member_tls.h"

@@ -3,7 +3,7 @@
 #ifndef QUORATE_HTTP_SYNTAX_HEADERS_H
 #define QUORATE_HTTP_SYNTAX_HEADERS_H
 
-#include "api/base/period.h"
+#include "api/shared/base/period.h"
 #include "proxy/text/words.h"
 
 struct quo_http_header {

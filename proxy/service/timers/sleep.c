@@ -1,6 +1,6 @@
 #include "proxy/service/timers/sleep.h"
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 
 void quo_sleeper_add(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper, uint64_t until_us,
                      void (*wake)(struct quo_sleeper *sleeper))

@@ -1,6 +1,6 @@
 #include "proxy/text/json/arena.h"
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "api/rpc/digest.h"
+#include "api/shared/rpc/digest.h"
 #include "storage-node/background/internal.h"
 #include "storage-node/gc/floors.h"
 

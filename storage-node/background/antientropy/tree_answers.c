@@ -1,7 +1,7 @@
 /* TREE and LEAF: what another node asks about our trees. */
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "storage-node/background/internal.h"
 
 #define LISTED_OVERHEAD (2u + QUO_VERSION_SIZE + 1u)

@@ -1,7 +1,7 @@
 /* Opens a hole when the store finds damage, and tells the store when all lost keys are restored. */
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "quorate/collection.h"
 #include "storage-node/background/internal.h"
 

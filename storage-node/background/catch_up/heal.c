@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "storage-node/background/internal.h"
 
 static struct quo_healing *healing_state_of(struct quo_copy *copy)

@@ -3,7 +3,7 @@
  * since the two were last equal. Only if the list cannot tell is the partition read. */
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "storage-node/background/internal.h"
 
 #define READ_BYTES (QUO_MISSED_BYTES_MAX / 2)

@@ -10,7 +10,7 @@
 #ifndef QUORATE_NODE_BACKGROUND_CHANGES_H
 #define QUORATE_NODE_BACKGROUND_CHANGES_H
 
-#include "api/rpc/lines.h"
+#include "api/shared/rpc/lines.h"
 #include "storage-node/server/tasks.h"
 
 #define QUO_CHANGES_ENTRY_HEAD 10u

@@ -1,4 +1,4 @@
-#include "api/base/derived_keys.h"
+#include "api/shared/base/derived_keys.h"
 #include "storage-node/background/internal.h"
 
 /* A start reads all of META that sorts before these bytes, and should not read the index. */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "api/base/list.h"
+#include "api/shared/base/list.h"
 #include "quorate/collection.h"
 #include "quorate/note.h"
 #include "quorate/slot.h"

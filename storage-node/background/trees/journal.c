@@ -6,7 +6,7 @@
  *
  * An entry is committed with the group that it describes, so no crash leaves one without the other.
  */
-#include "api/base/derived_keys.h"
+#include "api/shared/base/derived_keys.h"
 #include "storage-node/background/internal.h"
 
 #define PREFIX QUO_JOURNAL_PREFIX

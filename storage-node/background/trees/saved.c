@@ -17,7 +17,7 @@
  */
 #include <stdlib.h>
 
-#include "api/base/derived_keys.h"
+#include "api/shared/base/derived_keys.h"
 #include "storage-node/background/internal.h"
 
 #define PREFIX QUO_TREES_PREFIX

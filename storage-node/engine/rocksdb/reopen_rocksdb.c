@@ -1,5 +1,5 @@
 #include "storage-node/engine/rocksdb/reopen_rocksdb.h"
-#include "api/base/derived_keys.h"
+#include "api/shared/base/derived_keys.h"
 
 #include <inttypes.h>
 #include <stdio.h>

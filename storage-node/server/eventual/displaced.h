@@ -3,7 +3,7 @@
 #ifndef QUORATE_NODE_SERVER_EVENTUAL_DISPLACED_H
 #define QUORATE_NODE_SERVER_EVENTUAL_DISPLACED_H
 
-#include "api/base/derived_keys.h"
+#include "api/shared/base/derived_keys.h"
 #include "quorate/version.h"
 #include "storage-node/server/overlay.h"
 

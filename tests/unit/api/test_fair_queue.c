@@ -1,5 +1,5 @@
 /* The queue in which namespaces take turns. */
-#include "api/base/fair_queue.h"
+#include "api/shared/base/fair_queue.h"
 #include "tests/support/test.h"
 
 #define ITEMS 4000u

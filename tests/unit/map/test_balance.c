@@ -1,7 +1,7 @@
 /* What plans move: as little as there is to move, and every node has its share afterwards. */
 #include <time.h>
 
-#include "api/map/balance.h"
+#include "api/shared/map/balance.h"
 #include "quorate/cluster.h"
 #include "tests/support/seeds.h"
 #include "tests/support/test.h"

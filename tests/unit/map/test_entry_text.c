@@ -1,5 +1,5 @@
 /* These tests check which texts of a map file are entries and targets. */
-#include "api/map/entry_text.h"
+#include "api/shared/map/entry_text.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
 

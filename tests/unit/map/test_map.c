@@ -1,4 +1,4 @@
-#include "api/map/names.h"
+#include "api/shared/map/names.h"
 #include "quorate/cluster.h"
 #include "quorate/collection.h"
 #include "tests/support/test.h"

@@ -1,6 +1,6 @@
 /* These tests check what the loss of a zone would cost, and which partitions are spread badly. */
-#include "api/map/spread.h"
-#include "api/map/zone_loss.h"
+#include "api/shared/map/spread.h"
+#include "api/shared/map/zone_loss.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
 

@@ -3,7 +3,7 @@
  *
  * The planner, the judge, the advice and the mover are the product's. Nodes and the quorum of the
  * cluster's state are modelled here; the simulator's incidents show that no write is lost. */
-#include "api/map/members.h"
+#include "api/shared/map/members.h"
 #include "proxy/cluster/rules/advice.h"
 #include "proxy/cluster/rules/move.h"
 #include "quorate/collection.h"

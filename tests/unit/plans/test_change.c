@@ -1,5 +1,5 @@
 /* From what an operator wants to the map that a plan begins with. */
-#include "api/map/zone_loss.h"
+#include "api/shared/map/zone_loss.h"
 #include "proxy/cluster/inquiry.h"
 #include "proxy/cluster/rules/plan.h"
 #include "quorate/own_namespace.h"

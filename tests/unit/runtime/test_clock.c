@@ -5,7 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "api/runtime/loop_h2o.h"
+#include "api/shared/runtime/loop_h2o.h"
 #include "quorate/base.h"
 #include "tests/support/test.h"
 

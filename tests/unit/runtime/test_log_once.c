@@ -1,5 +1,5 @@
 /* What one event loop has logged, another one need not say again. */
-#include "api/runtime/log_once.h"
+#include "api/shared/runtime/log_once.h"
 #include "tests/support/test.h"
 
 static struct quo_log_once told;

@@ -16,7 +16,7 @@ static void *counted_realloc(void *old, size_t size)
     return realloc(old, size);
 }
 #define realloc counted_realloc
-#include "api/runtime/metrics.c"
+#include "api/shared/runtime/metrics.c"
 #undef realloc
 
 TEST(text_grows)

@@ -1,7 +1,7 @@
 /* Frames on their way out: nothing lost or reordered between the two buffers, and memory given
  * back. */
-#include "api/runtime/link.h"
-#include "api/runtime/outbox.h"
+#include "api/shared/runtime/link.h"
+#include "api/shared/runtime/outbox.h"
 #include "quorate/limits.h"
 #include "quorate/rpc.h"
 #include "tests/support/test.h"

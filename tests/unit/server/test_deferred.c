@@ -1,7 +1,7 @@
 /* These tests check when a node takes deferred additions, and how it has them folded
  * (api/protocol/collections.md).
  */
-#include "api/rpc/deferred.h"
+#include "api/shared/rpc/deferred.h"
 #include "tests/unit/server/scripted.h"
 
 AROUND_EACH_TEST(serving_setup, scripted_teardown);

@@ -1,5 +1,5 @@
 /* SCAN on a node: what it shows, in which pages, and when it refuses. */
-#include "api/rpc/deferred.h"
+#include "api/shared/rpc/deferred.h"
 #include "quorate/collection.h"
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"

@@ -3,7 +3,7 @@
 #ifndef QUORATE_TESTS_SERVICE_JOB_NODES_H
 #define QUORATE_TESTS_SERVICE_JOB_NODES_H
 
-#include "api/rpc/deferred.h"
+#include "api/shared/rpc/deferred.h"
 #include "quorate/note.h"
 #include "storage-node/replica/slot.h"
 #include "tests/unit/service/collection_world.h"

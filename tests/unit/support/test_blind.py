@@ -60,12 +60,12 @@ class Blind(unittest.TestCase):
             '`raise ValueError(f"{a > 1}")` becomes `pass`'])
 
     def test_a_seed_decides_the_bugs_and_each_line_gets_one_first(self):
-        drawn = draw(["api/base/fair_queue.c"], 1, 30)
+        drawn = draw(["api/shared/base/fair_queue.c"], 1, 30)
         self.assertEqual(len({found.split(":")[1] for _, found in drawn}), 30)
-        self.assertEqual(drawn, draw(["api/base/fair_queue.c"], 1, 30))
-        self.assertNotEqual(drawn, draw(["api/base/fair_queue.c"], 2, 30))
-        with self.assertRaisesRegex(SystemExit, "can be changed in api/base/fair_queue.c:1"):
-            draw(["api/base/fair_queue.c:1"], 1, 1)
+        self.assertEqual(drawn, draw(["api/shared/base/fair_queue.c"], 1, 30))
+        self.assertNotEqual(drawn, draw(["api/shared/base/fair_queue.c"], 2, 30))
+        with self.assertRaisesRegex(SystemExit, "can be changed in api/shared/base/fair_queue.c:1"):
+            draw(["api/shared/base/fair_queue.c:1"], 1, 1)
 
     def test_every_part_has_its_files_and_its_tests(self):
         tests = list(blind["find_tests"](blind["ROOT"]))

@@ -1,5 +1,5 @@
 /* A node's list of changes: what gets a line, and when a position is too old. */
-#include "api/rpc/lines.h"
+#include "api/shared/rpc/lines.h"
 #include "quorate/testpoints.h"
 #include "storage-node/background/internal.h"
 #include "tests/unit/server/intent.h"

@@ -1,5 +1,5 @@
 /* A fourth replica takes over the records of a namespace that has had three. */
-#include "api/rpc/deferred.h"
+#include "api/shared/rpc/deferred.h"
 #include "quorate/testpoints.h"
 #include "storage-node/background/internal.h"
 #include "tests/unit/server/moves.h"
