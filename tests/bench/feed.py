@@ -300,8 +300,9 @@ def compare_libraries(site: Site, arguments: argparse.Namespace) -> str:
                               "content-type": TYPE, "level": "eventual"} for name in names])
         site.faults += any(answer["status"] != 201 for answer in answers)
 
-    new, old = (libraries.copy_libraries(commit, site.cluster.folder / name).Quorate(
-        f"http://127.0.0.1:{site.port}", timeout=60)
+    new, old = (
+        releases.import_library(libraries.find_libraries(commit, site.cluster.folder), name)
+        .Quorate(f"http://127.0.0.1:{site.port}", timeout=60)
         for name, commit in (("new", ""), ("old", releases.COMMITS[LAST])))
     ways = {"post()": lambda names: new.post("social", names[0], TEXT, names[1:], level="eventual"),
             f"batch() of {LAST}": append_all}

@@ -3,7 +3,7 @@ import argparse
 import asyncio
 import contextlib
 import http.client
-import importlib.util
+import importlib
 import json
 import os
 import pathlib
@@ -16,7 +16,7 @@ from typing import Any, Callable, Iterator
 import machine
 import peers
 from report import markdown_table, publish
-from systems import HERE, ROOT, prepare, quorate_cluster
+from systems import HERE, ROOT, prepare, quorate_cluster, releases
 
 CALLS = ("read", "write", "20 keys", "page of 20")
 COUNT, TASKS, VALUE = 200, 20, 100 * "x"
@@ -25,18 +25,9 @@ EVENTUAL = {"level": "eventual"}
 Calls = list[Callable[[], Any]]  # in the order of CALLS
 
 
-def copy_libraries(commit: str, folder: pathlib.Path) -> Any:
-    """Returns the module for Python, and leaves both files in the folder."""
-    folder.mkdir()
-    for source, copy in ("python/quorate.py", "quorate.py"), ("javascript/quorate.js", "q.mjs"):
-        path = f"api/clients/{source}"
-        (folder / copy).write_bytes((ROOT / path).read_bytes() if not commit else
-                                    subprocess.check_output(["git", "show", f"{commit}:{path}"],
-                                                            cwd=ROOT))
-    spec: Any = importlib.util.spec_from_file_location(folder.name, folder / "quorate.py")
-    module = sys.modules[folder.name] = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+def find_libraries(commit: str, parent: pathlib.Path) -> pathlib.Path:
+    """Returns the folder api/clients of a commit, or that of this checkout."""
+    return releases.copy_libraries(commit, parent) if commit else ROOT / "api/clients"
 
 
 def calls_of_library(q: Any, collect: Callable[[Any], Any]) -> Calls:
@@ -119,7 +110,8 @@ def rows(port: int, redis_port: int, folders: dict[str, pathlib.Path], modules: 
     results["Node.js"] = json.loads(subprocess.check_output(
         ["node", pathlib.Path(__file__).with_suffix(".mjs"), json.dumps({
             "url": url, "redisPort": redis_port, "rounds": rounds,
-            "libraries": {name: str(folder / "q.mjs") for name, folder in folders.items()}})],
+            "libraries": {name: str(folder / "javascript/quorate.js")
+                          for name, folder in folders.items()}})],
         env={"NODE_PATH": "/usr/share/nodejs", **os.environ}))
     for language, costs in results.items():
         for name, calls in costs.items():
@@ -147,8 +139,9 @@ def main(words: list[str]) -> int:
         stack.callback(redis.kill)
         if not any(b"Ready to accept" in line for line in redis.stdout or ()):
             raise SystemExit("Redis did not start")
-        folders = {name: cluster.folder / f"library{place}" for place, name in enumerate(commits)}
-        modules = {name: copy_libraries(commits[name], folders[name]) for name in commits}
+        folders = {name: find_libraries(commit, cluster.folder) for name, commit in commits.items()}
+        modules = {name: releases.import_library(folder, f"library{place}")
+                   for place, (name, folder) in enumerate(folders.items())}
         table = markdown_table(["client", *CALLS], list(rows(
             cluster.proxies[0].http_port, redis_port, folders, modules, arguments.rounds)), True)
     print(table)

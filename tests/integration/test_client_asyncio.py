@@ -146,7 +146,7 @@ class Tasks(ClusterTest):
         asyncio.run(main())
         for request in self.relay.requests:
             self.assertRegex(request, r"(?s)/(task\d)\?.*Trace: \1")
-        self.assertEqual((quorate._GREENLETS.busy, quorate._GREENLETS.idle), (set(), []))
+        self.assertEqual((quorate.waits._GREENLETS.busy, quorate.waits._GREENLETS.idle), (set(), []))
 
     def test_it_has_every_method(self) -> None:
         self.assertEqual(*({name for name in dir(one) if name[0] != "_"}
@@ -156,7 +156,7 @@ class Tasks(ClusterTest):
         program = (f"import quorate; url = {self.relay.url!r}\n"
                    "print(quorate.Quorate(url).counter('bank', 'none')); quorate.AsyncQuorate(url)")
         run = subprocess.run([sys.executable, "-BS", "-c", program], capture_output=True, text=True,
-                             cwd=quorate.__file__.removesuffix("quorate.py"), check=False)
+                             cwd=quorate.__file__.removesuffix("quorate/__init__.py"), check=False)
         self.assertEqual(run.stdout, "0\n")
         self.assertIn("pip install greenlet", run.stderr)
 

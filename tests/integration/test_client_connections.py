@@ -62,7 +62,7 @@ def draw_answer(draw: random.Random) -> bytes:
 class Answers(unittest.TestCase):
     def test_python_reads_odd_answers_as_http_client_does(self) -> None:
         def by_library(sock: Any) -> Any:
-            answer, is_reusable = quorate._Wire(sock, LONG, quorate._Call(LONG, None)) \
+            answer, is_reusable = quorate.transport._Wire(sock, LONG, quorate.call._Call(LONG, None)) \
                 .read_answer("GET")
             return answer.status, answer.headers, answer.body, is_reusable
 
@@ -70,13 +70,13 @@ class Answers(unittest.TestCase):
             response = http.client.HTTPResponse(sock)
             response.begin()
             if not sock.data.getvalue()[:sock.data.tell()].endswith(b"\r\n\r\n") or \
-                    response.status < 200 or (response.length or 0) > quorate.ANSWER_MAX:
+                    response.status < 200 or (response.length or 0) > quorate.transport.ANSWER_MAX:
                 raise http.client.HTTPException("it takes an answer that is cut for a whole one")
             return (response.status, {name.lower(): response.headers[name]
                                       for name in response.headers},
                     response.read(), not response.will_close)
 
-        self.enterContext(unittest.mock.patch("quorate._ThreadWaits.for_socket", lambda *_: True))
+        self.enterContext(unittest.mock.patch("quorate.waits._ThreadWaits.for_socket", lambda *_: True))
         draw, whole = chance.drawn("answers"), 0
         for _ in range(1500):
             data, results = draw_answer(draw), []
@@ -319,14 +319,14 @@ class Connections(ClusterTest):
             async with q.lock("bank", "lock/" + key, ttl=600):
                 pass
 
-        add, connect = quorate.Line.add, quorate._Proxy._connect
+        add, connect = quorate.Line.add, quorate.transport._Proxy._connect
         for call, lanes in [
                 (lambda q, key: q.transaction([add("bank", key), add("bank", key + "/")]), 1),
                 (lambda q, key: q.batch([add("bank", key)]), 1), (lock, 2)]:
-            with unittest.mock.patch("quorate._Proxy._connect", autospec=True,
+            with unittest.mock.patch("quorate.transport._Proxy._connect", autospec=True,
                                      side_effect=connect) as connected:
                 asyncio.run(in_tasks(call))
-            self.assertLessEqual(connected.call_count, lanes * quorate.CALLS_MAX)
+            self.assertLessEqual(connected.call_count, lanes * quorate.waits.CALLS_MAX)
         self.assertEqual(self.in_node("""
             let open = 0, most;
             const q = new Quorate(url, { timeout: 600000, fetch: (...given) => {

@@ -49,7 +49,8 @@ class BehindNginx(unittest.TestCase):
     def setUp(self) -> None:
         self.cluster.wait_for_links()
         # On a busy machine, nginx needs longer for 200 handshakes than a client waits for one.
-        self.enterContext(unittest.mock.patch("quorate.CONNECT_SECONDS", LONG))
+        for module in quorate.transport, quorate.sender:
+            self.enterContext(unittest.mock.patch.object(module, "CONNECT_SECONDS", LONG))
 
     def tearDown(self) -> None:
         self.assertEqual(event_loop.take_complaints(), [])
@@ -166,9 +167,9 @@ class BehindNginx(unittest.TestCase):
             go_on = threading.Event()
             with Threads(lambda _: q.get("cache", "curl", level="strong", timeout=4 * LONG), 100):
                 try:
-                    wait_until(lambda: len(hanging) >= quorate.CALLS_MAX, 30, "all turns are taken")
+                    wait_until(lambda: len(hanging) >= quorate.waits.CALLS_MAX, 30, "all turns are taken")
                     self.assertEqual(q.get("cache", "curl", level="eventual").text, "x")
-                    self.assertEqual(len(hanging), quorate.CALLS_MAX, "none had to end first")
+                    self.assertEqual(len(hanging), quorate.waits.CALLS_MAX, "none had to end first")
                 finally:
                     go_on.set()
 

@@ -36,12 +36,8 @@ class Python(Suite, ClusterTest):
                 self.assert_calls_fit(releases.COMMITS[release])
 
     def assert_calls_fit(self, release):
-        if reason := releases.why_impossible(release):
-            self.skipTest(reason)
-        old = type(sys)("old_quorate")
-        with unittest.mock.patch.dict(sys.modules, old_quorate=old):
-            exec(subprocess.check_output(
-                ["git", "show", f"{release}:api/clients/python/quorate.py"], cwd=ROOT), vars(old))
+        old = releases.import_library(releases.copy_libraries(release, self.cluster.folder),
+                                      f"quorate_{release}")
         for name in old.__all__:
             before, now = getattr(old, name), getattr(quorate, name)
             self.assertEqual([base.__name__ for base in now.__mro__],
@@ -104,7 +100,7 @@ class Python(Suite, ClusterTest):
         def oversleep(call, _):
             call.end = 0
 
-        with socket.socket() as gone, unittest.mock.patch("quorate._Call.sleep", oversleep):
+        with socket.socket() as gone, unittest.mock.patch("quorate.call._Call.sleep", oversleep):
             gone.bind(("127.0.0.1", 0))
             client = quorate.Quorate(f"http://127.0.0.1:{gone.getsockname()[1]}", timeout=LONG)
             with self.assertRaises(quorate.NotApplied) as raised:

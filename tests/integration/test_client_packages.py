@@ -64,8 +64,8 @@ class Packages(ClusterTest):
         # With the system's setuptools: no index is asked.
         self.call(sys.executable, "-m", "pip", "install", "--no-index", "--no-build-isolation",
                   "--no-cache-dir", "--target", self.site, what)
-        self.assertEqual((self.site / "quorate" / "__init__.py").read_text(),
-                         (ROOT / CLIENT / "quorate.py").read_text())
+        self.assertEqual(*({path.name: path.read_text() for path in folder.glob("quorate/*.*")}
+                           for folder in (self.site, ROOT / CLIENT)))
         licences = self.site.glob("quorate-*.dist-info/**/LICENSE")
         self.assertEqual([path.read_text() for path in licences], [(ROOT / "LICENSE").read_text()])
         release = self.call(ROOT / "deploy" / "build-name").strip().partition("+")[0]

@@ -197,7 +197,7 @@ class Sessions(unittest.TestCase):
         self.run_only([holder])
         for prefix, q in clients.items():
             q.batch([{"op": "put", "ns": "cache", "key": f"{prefix}{i}", "value": "x", **PASSIVE}
-                     for i in range(quorate.PASSIVE_MAX + 1)])
+                     for i in range(quorate.session.PASSIVE_MAX + 1)])
         self.run_only(others)
         for prefix, q in clients.items():
             with self.assertRaises(quorate.NotApplied) as raised:

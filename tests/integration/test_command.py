@@ -385,7 +385,7 @@ class Command(unittest.TestCase):
             (root / "bin").mkdir(parents=True)
             programs.append(shutil.copy(COMMAND, root / "bin" / "quorate"))
             shutil.copytree(COMMAND.parent / "operator", root / place)
-            shutil.copy(ROOT / "api/clients/python/quorate.py", root / place)
+            shutil.copytree(ROOT / "api/clients/python/quorate", root / place / "quorate")
         for program in programs:
             run = self.run_it("--help", program=program)
             self.assertEqual(run.returncode, 0, run)

@@ -232,8 +232,8 @@ class Iterators(ClusterTest):
         self.q.batch({"op": "append", "ns": "social", "key": home, "value": "newer", "level": "all"}
                      for _ in range(101))
         clock.monotonic.return_value = int(time.monotonic())
-        with mock.patch.object(quorate, "time", clock), \
-                mock.patch.object(quorate._Sender, "has_changed", skip_wait):
+        with mock.patch.object(quorate.following, "time", clock), \
+                mock.patch.object(quorate.sender._Sender, "has_changed", skip_wait):
             got = [entry.text for entry in
                    itertools.islice(self.q.follow_timeline("social", home), 103)]
         self.assertEqual((got[101:], waits), (2 * ["late"], [5, 10, 20, 40, 50, 50, 5, 10]))

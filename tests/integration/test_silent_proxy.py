@@ -109,7 +109,7 @@ class Python(TwoProxies):
         with Threads(lambda _: call(), 1):
             wait_until(lambda: self.keys, 30, "the call has been sent")
             self.client.get("cas", "k")
-            time.sleep(4 * quorate.LOOK_SECONDS)
+            time.sleep(4 * quorate.limits.LOOK_SECONDS)
             self.has_ended.set()
         self.assertEqual(self.seen.count(("other", "request")), 1)
         self.assertFalse(any(self.keys))

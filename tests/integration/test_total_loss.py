@@ -42,7 +42,7 @@ class TotalLoss(Site):
         super().setUp()
         self.lay_packages(self.first_release)
         computer = self.machines[COMPUTER]
-        shutil.copy(ROOT / "api/clients/python/quorate.py", computer.root / "root")
+        shutil.copytree(ROOT / "api/clients/python/quorate", computer.root / "root/quorate")
         shutil.copy(S3_SERVER[0], computer.root / "root/s3-server")
         computer.write("root/client.py", CLIENT)
         computer.write("root/.ssh/config", "StrictHostKeyChecking accept-new\nLogLevel error\n"

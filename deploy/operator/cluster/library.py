@@ -1,4 +1,4 @@
-"""Gives the commands the retry rules and the followers of the client library, quorate.py.
+"""Gives the commands the retry rules and the followers of the client library.
 
 Only this file knows the library's insides.
 """
@@ -9,12 +9,16 @@ from typing import Any, Callable, Dict, List, Optional
 
 # Packages put the library into the folder above. The system may have another release of it.
 MODULES = pathlib.Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(MODULES if (MODULES / "quorate.py").exists() else
+sys.path.insert(0, str(MODULES if (MODULES / "quorate").exists() else
                        MODULES.parents[1] / "api/clients/python"))
-from quorate import PASSING, NotFound, Quorate, QuorateError, Value, _Cluster, _Sender, _urls
-from quorate import _Backoff as Backoff
-from quorate import _is_passing as is_passing
-from quorate import _restore_etag as restore_etag
+from quorate import NotFound, Quorate, QuorateError, Value
+from quorate.answers import _restore_etag as restore_etag
+from quorate.arguments import _urls
+from quorate.cluster import _Cluster
+from quorate.errors import PASSING
+from quorate.errors import _is_passing as is_passing
+from quorate.sender import _Backoff as Backoff
+from quorate.sender import _Sender
 
 __all__ = ["Backoff", "Library", "NotFound", "QuorateError", "Rotation", "Value", "is_passing",
            "restore_etag"]

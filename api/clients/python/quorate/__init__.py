@@ -1,4 +1,4 @@
-"""A client for Quorate, the replicated key-value store: one file, without dependencies.
+"""A client for Quorate, the replicated key-value store. It has no dependencies.
 
     from quorate import Quorate
     q = Quorate(["http://127.0.0.1:8080", "http://127.0.0.1:8081"])
