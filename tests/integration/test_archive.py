@@ -28,6 +28,13 @@ node --input-type=module -e "import { Quorate } from 'quorate';
     const q = new Quorate('$QUORATE_URL');
     console.log('from JavaScript:', await q.counter('bank', 'ledger/ada'));"
 node api/examples/feed/feed.mjs
+cp api/clients/javascript/quorate.bundle.js ~/alone.mjs
+node --input-type=module -e "import { Line, Quorate } from '$HOME/alone.mjs';
+    const q = new Quorate('$QUORATE_URL');
+    await q.transfer([Line.add('bank', 'a', -5), Line.add('bank', 'b', 5)]);
+    await q.post('social', 'ada', 'hello', ['ben']);
+    for await (const entry of q.entries('social', 'ben'))
+        await q.get('bank', 'none').catch((error) => console.log(entry.text(), error.name));"
 """
 
 
@@ -134,6 +141,7 @@ class Archive(unittest.TestCase):
         said = call("env", "-C", pages, "bash", "-ec", WITH_LIBRARIES, HOME=str(self.home),
                     QUORATE_URL=self.quorate("try", "url")[1].strip())
         self.assertRegex(said, r"(?s)100 balance\nthe books are right.*from JavaScript: 100\n")
+        self.assertTrue(said.endswith("hello NotFound\n"), said)
 
     def test_the_load_for_a_profile_guided_build_succeeds_and_stops_its_cluster(self):
         call(ROOT / "deploy" / "train-programs", self.top / "bin", "50", TMPDIR=str(self.home),

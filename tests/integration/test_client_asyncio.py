@@ -146,7 +146,8 @@ class Tasks(ClusterTest):
         asyncio.run(main())
         for request in self.relay.requests:
             self.assertRegex(request, r"(?s)/(task\d)\?.*Trace: \1")
-        self.assertEqual((quorate.waits._GREENLETS.busy, quorate.waits._GREENLETS.idle), (set(), []))
+        greenlets = quorate.waits._GREENLETS
+        self.assertEqual((greenlets.busy, greenlets.idle), (set(), []))
 
     def test_it_has_every_method(self) -> None:
         self.assertEqual(*({name for name in dir(one) if name[0] != "_"}

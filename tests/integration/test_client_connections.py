@@ -62,7 +62,8 @@ def draw_answer(draw: random.Random) -> bytes:
 class Answers(unittest.TestCase):
     def test_python_reads_odd_answers_as_http_client_does(self) -> None:
         def by_library(sock: Any) -> Any:
-            answer, is_reusable = quorate.transport._Wire(sock, LONG, quorate.call._Call(LONG, None)) \
+            call = quorate.call._Call(LONG, None)
+            answer, is_reusable = quorate.transport._Wire(sock, LONG, call) \
                 .read_answer("GET")
             return answer.status, answer.headers, answer.body, is_reusable
 
@@ -76,7 +77,8 @@ class Answers(unittest.TestCase):
                                       for name in response.headers},
                     response.read(), not response.will_close)
 
-        self.enterContext(unittest.mock.patch("quorate.waits._ThreadWaits.for_socket", lambda *_: True))
+        self.enterContext(unittest.mock.patch("quorate.waits._ThreadWaits.for_socket",
+                                              lambda *_: True))
         draw, whole = chance.drawn("answers"), 0
         for _ in range(1500):
             data, results = draw_answer(draw), []

@@ -103,11 +103,10 @@ class Examples(ClusterTest):
 
     def test_commonjs_loads_a_copy(self):
         need("node", "nodejs")
-        name = re.search(r"`(quorate\.mjs)`", README.read_text())[1]
-        shutil.copy(CLIENTS / "javascript" / "quorate.js", self.folder / name)
+        shutil.copytree(CLIENTS / "javascript", self.folder / "copy")
         (self.folder / "package.json").write_text('{"type": "commonjs"}')
         (self.folder / "main.js").write_text(
-            f"import('./{name}').then(({{ Quorate }}) => console.log(Quorate.name));")
+            "import('./copy/quorate.js').then(({ Quorate }) => console.log(Quorate.name));")
         self.assertEqual(self.call("node", "main.js"), "Quorate\n")
 
     def test_java(self):

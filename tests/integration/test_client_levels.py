@@ -167,7 +167,8 @@ class BehindNginx(unittest.TestCase):
             go_on = threading.Event()
             with Threads(lambda _: q.get("cache", "curl", level="strong", timeout=4 * LONG), 100):
                 try:
-                    wait_until(lambda: len(hanging) >= quorate.waits.CALLS_MAX, 30, "all turns are taken")
+                    wait_until(lambda: len(hanging) >= quorate.waits.CALLS_MAX, 30,
+                               "all turns are taken")
                     self.assertEqual(q.get("cache", "curl", level="eventual").text, "x")
                     self.assertEqual(len(hanging), quorate.waits.CALLS_MAX, "none had to end first")
                 finally:

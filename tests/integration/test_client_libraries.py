@@ -8,7 +8,6 @@ import re
 import resource
 import socket
 import subprocess
-import sys
 import threading
 import unittest
 import unittest.mock

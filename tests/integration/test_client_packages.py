@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration plain clock
 """pip and npm install the libraries with their types, from a package and from a git URL. Outside
-the checkout, they then make a transfer and read a feed."""
+the checkout, they then make a transfer and a post."""
 import json
 import os
 import pathlib
@@ -19,14 +19,14 @@ import sys
 from quorate import Line, Quorate
 q, name = Quorate(sys.argv[1], timeout=600), sys.argv[2]
 print(*q.transfer([Line.add("bank", name + "a", -5), Line.add("bank", name + "b", 5)]))
-q.append("social", name, "hello")
+q.post("social", name + "author", "hello", [name])
 print(*(entry.text for _, entry in q.merged_entries("social", [name, "other"])))"""
 IN_JAVASCRIPT = """
 import { Line, Quorate } from 'quorate';
 const q = new Quorate(process.argv[1], { timeout: 600000 }), name = process.argv[2];
 const lines = [Line.add('bank', `${name}a`, -5), Line.add('bank', `${name}b`, 5)];
 console.log((await q.transfer(lines)).join(' '));
-await q.append('social', name, 'hello');
+await q.post('social', `${name}author`, 'hello', [name]);
 for await (const [, entry] of q.mergedEntries('social', [name, 'other']))
     console.log(entry.text());"""
 

@@ -31,6 +31,7 @@ class Types(unittest.TestCase):
             (folder / "package.json").write_text('{"type": "module"}')
             (folder / "quorate.d.ts").write_text(declaration)
             shutil.copy(CLIENT / "quorate.js", folder / "made.js")
+            shutil.copytree(CLIENT / "modules", folder / "modules")
             shutil.copy(HERE / "javascript" / "uses.ts", folder)
             compiler = self.folder / "node_modules" / ".bin" / "tsc"
             run = subprocess.run([compiler, *OPTIONS, "uses.ts"], cwd=folder, text=True,
