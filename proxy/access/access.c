@@ -3,7 +3,7 @@
 #include "proxy/access/issued.h"
 #include "quorate/testpoints.h"
 
-/* deploy/operator/joining/own_settings.py writes these identities. */
+/* deploy/command/quorate_command/joining/own_settings.py writes these identities. */
 #define MACHINE_IDENTITY "quorate-machine"
 #define BACKUP_IDENTITY "quorate-backup"
 

@@ -15,16 +15,16 @@ import sys
 from typing import Any, Iterable, Iterator
 
 DEPLOY = pathlib.Path(__file__).resolve().parents[2] / "deploy"
-sys.path.insert(0, str(DEPLOY / "operator"))
-from cluster.namespaces import list_namespaces  # noqa: E402
-from commands import backup  # noqa: E402
-from copies.backup import taking  # noqa: E402
-from copies.directory.archive import Archive  # noqa: E402
-from cluster.client import Client, Failure  # noqa: E402
-from cluster.connections import connect  # noqa: E402
-from copies.backup.contents import Contents  # noqa: E402
-from copies.backup.records import Reader  # noqa: E402
-from copies.directory.index import content, subjects_of, temporary_database  # noqa: E402
+sys.path.insert(0, str(DEPLOY / "command"))
+from quorate_command.cluster.namespaces import list_namespaces  # noqa: E402
+from quorate_command.commands import backup  # noqa: E402
+from quorate_command.copies.backup import taking  # noqa: E402
+from quorate_command.copies.directory.archive import Archive  # noqa: E402
+from quorate_command.cluster.client import Client, Failure  # noqa: E402
+from quorate_command.cluster.connections import connect  # noqa: E402
+from quorate_command.copies.backup.contents import Contents  # noqa: E402
+from quorate_command.copies.backup.records import Reader  # noqa: E402
+from quorate_command.copies.directory.index import content, subjects_of, temporary_database
 
 PAUSE_SECONDS = 1
 State = dict[Any, Any]

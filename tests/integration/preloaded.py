@@ -106,9 +106,9 @@ def _reap(*_: object) -> None:
 
 
 def _serve() -> None:
-    sys.path[0] = str(COMMAND.parent / "operator")
-    for path in (COMMAND.parent / "operator").glob("commands/[!_]*.py"):
-        importlib.import_module(f"commands.{path.stem}")
+    sys.path[0] = str(COMMAND.parent / "command")
+    for path in COMMAND.parent.glob("command/quorate_command/commands/[!_]*.py"):
+        importlib.import_module(f"quorate_command.commands.{path.stem}")
     main, server = runpy.run_path(str(COMMAND))["main"], socket.socket(fileno=os.dup(0))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     signal.signal(signal.SIGCHLD, _reap)

@@ -16,7 +16,6 @@ import threading
 import unittest
 import urllib.request
 
-from client import ROOT
 from manual.quickstart import Quickstart
 from preloaded import COMMAND, run_preloaded
 
@@ -29,7 +28,7 @@ TAKER = {"name": "node-4", "gets": 8, "gives": 0, "holds": 4, "leaves": False}
 # A proxy's date, asked for by a machine whose clock says 1000 before the answer and 1005 after it.
 CLOCKS = """
 import email.utils, sys, time, types
-from copies.backup import taking
+from quorate_command.copies.backup import taking
 clock = iter((1000, 1005))
 time.time = lambda: next(clock)
 date = email.utils.formatdate(int(sys.argv[1]))
@@ -371,7 +370,7 @@ class Command(unittest.TestCase):
     def test_a_slow_answer_is_no_wrong_clock(self):
         for date, said in ((1000, ""), (1003, ""), (1010, "is 6 s ahead"), (990, "is 10 s behind")):
             run = subprocess.run([sys.executable, "-B", "-c", CLOCKS, str(date)], check=True,
-                                 cwd=COMMAND.parent / "operator", capture_output=True, text=True)
+                                 cwd=COMMAND.parent / "command", capture_output=True, text=True)
             self.assertIn(said, run.stderr)
             self.assertEqual(run.stderr == "", said == "", date)
 
@@ -379,18 +378,15 @@ class Command(unittest.TestCase):
         """By a link to the repository, and as packages install it."""
         link = self.folder / "link"
         link.symlink_to(COMMAND)
-        programs = [link]
-        for place in ("share/quorate/operator", "lib/quorate/operator", "lib/quorate"):
-            root = self.folder / place.replace("/", "-")
-            (root / "bin").mkdir(parents=True)
-            programs.append(shutil.copy(COMMAND, root / "bin" / "quorate"))
-            shutil.copytree(COMMAND.parent / "operator", root / place)
-            shutil.copytree(ROOT / "api/clients/python/quorate", root / place / "quorate")
+        installed, alone = self.folder / "lib/quorate", shutil.copy(COMMAND, self.folder)
+        shutil.copytree(COMMAND.parent / "command", installed / "command")
+        programs = [link, shutil.copy(COMMAND, installed)]
+        self.assertIn("link to this file", self.run_it("--help", program=alone).stderr)
         for program in programs:
             run = self.run_it("--help", program=program)
             self.assertEqual(run.returncode, 0, run)
             self.assertIn("status", run.stdout)
-        (root / place / "commands/novel.py").write_text(
+        (installed / "command/quorate_command/commands/novel.py").write_text(
             "def register(commands): commands.add_parser('novel', help='is in no group')\n")
         said = self.run_it("--help", program=programs[-1]).stdout
         self.assertRegex(said, r"\n\nsee how it is:\n    status  ")

@@ -20,8 +20,8 @@ from preloaded import run_preloaded
 # What the command finds wrong with each of several files.
 READ = """
 import ast, io, sys
-from cluster.client import Failure
-from tables.lines import read_lines
+from quorate_command.cluster.client import Failure
+from quorate_command.tables.lines import read_lines
 for data in ast.literal_eval(sys.stdin.read()):
     try:
         list(read_lines(io.BytesIO(data), "file"))
@@ -31,9 +31,9 @@ for data in ast.literal_eval(sys.stdin.read()):
 """
 JUDGE = """
 import json, sys
-from cluster.client import Failure
-from tables.lines import read_lines
-from tables.rules import Demands
+from quorate_command.cluster.client import Failure
+from quorate_command.tables.lines import read_lines
+from quorate_command.tables.rules import Demands
 for line, namespace in json.load(sys.stdin):
     try:
         Demands(read_lines([json.dumps(line).encode()], "file"), "file").check(namespace)
@@ -383,7 +383,7 @@ class Import(unittest.TestCase):
             answers = cluster.client().request(
                 "POST", "/v1/batch", headers={"Content-Type": "application/x-ndjson"},
                 body="\n".join(json.dumps(one) for one, _ in cases).encode()).body.splitlines()
-        run = subprocess.run([sys.executable, "-B", "-c", JUDGE], cwd=ROOT / "deploy" / "operator",
+        run = subprocess.run([sys.executable, "-B", "-c", JUDGE], cwd=ROOT / "deploy" / "command",
                              input=json.dumps(cases), text=True, check=True, stdout=subprocess.PIPE)
         differing = []
         verdicts = run.stdout.splitlines()
@@ -434,7 +434,7 @@ class Import(unittest.TestCase):
             (line("put", "x", value="x", expires=5), '"expires" is not a string'),
             (line("delete-timeline", "x", keep=False), '"keep" is not a number'),
             (line("append", "x", base64="%%"), "its value is not base64"))
-        run = subprocess.run([sys.executable, "-B", "-c", READ], cwd=ROOT / "deploy" / "operator",
+        run = subprocess.run([sys.executable, "-B", "-c", READ], cwd=ROOT / "deploy" / "command",
                              input=repr([data for data, _ in cases]), text=True, check=True,
                              stdout=subprocess.PIPE)
         for told, (_, said) in zip(run.stdout.splitlines(), cases, strict=True):

@@ -121,7 +121,8 @@ class Alerts(unittest.TestCase):
 
     @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed (package prometheus)")
     def test_they_fire_when_copies_have_stopped(self):
-        source = (ROOT / "deploy/operator/copies/backup/gauges.py").read_text(encoding="utf-8")
+        gauges = ROOT / "deploy/command/quorate_command/copies/backup/gauges.py"
+        source = gauges.read_text(encoding="utf-8")
         names = re.findall(r'"(quorate_\w+)"', source)
         self.assert_cases([{
             "interval": "1m",

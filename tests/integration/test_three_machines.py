@@ -41,7 +41,7 @@ class Page(Site):
         self.purge_and_come_back()
 
     def look_at_one_that_is_not_set_up(self) -> None:
-        self.type(2, "ls /usr/lib/quorate/operator/commands/__pycache__/status.*.pyc")
+        self.type(2, "ls /usr/lib/quorate/command/*/commands/__pycache__/status.*.pyc")
         self.assertIn("Assertion failed", self.type(2, "systemctl start quorate-node", fails=True))
         self.assertIn("AssertPathExists=/etc/quorate/map.json was not met",
                       self.type(2, "systemctl --no-pager status quorate-node", fails=True))

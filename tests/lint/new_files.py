@@ -22,7 +22,7 @@ def new_files(tree, suffixes):
     first = set(subprocess.check_output(["git", "ls-tree", "-r", "--name-only", FIRST_RELEASE],
                                         cwd=tree.root, text=True).splitlines())
     return sorted(path for path in run.stdout.splitlines()
-                  if path.endswith(suffixes) and (tree.root / path).exists()
+                  if path.endswith(suffixes) and (tree.root / path).is_file()
                   and first.isdisjoint(re.sub(f"^{now}", then, path) for now, then in MOVED))
 
 

@@ -577,9 +577,9 @@ class NewFilesTest(Planted):
         self.assertFalse(any("moved.py" in f for f in findings), findings)
 
     def test_python_calls_between_modules(self):
-        self.plant_new("deploy/operator/terminal/ages.py", "def show(age: int) -> None:\n    ...\n")
-        self.plant_new("deploy/operator/commands/top.py",
-                       "import gone\nfrom terminal import ages\nages.show('five')\ngone.call()\n")
+        self.plant_new("deploy/command/own/ages.py", "def show(age: int) -> None:\n    ...\n")
+        self.plant_new("deploy/command/own/top.py",
+                       "import gone\nfrom own import ages\nages.show('five')\ngone.call()\n")
         findings = "\n".join(self.findings(python_style))
         self.assertRegex(findings, r'top.py:1: .*"gone"')
         self.assertRegex(findings, r"top.py:3: .*arg-type")

@@ -24,8 +24,7 @@ class Quickstart:
         above = pathlib.Path(tempfile.mkdtemp(prefix="quorate with spaces "))
         cleanup(shutil.rmtree, above, ignore_errors=True)
         self.folder = above / "it's here"
-        for part in "deploy", "api/clients/python":
-            shutil.copytree(ROOT / part, self.folder / part)
+        shutil.copytree(ROOT / "deploy", self.folder / "deploy")
         nobody = f"http://127.0.0.1:{self.port + 11}"
         self.environment = {name: value for name, value in os.environ.items()
                             if not name.startswith("QUORATE_") and name.lower() != "no_proxy"}

@@ -7,13 +7,13 @@ import tempfile
 import unittest
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
-from cluster.client import Failure
-from copies.destination.rclone import Remote, read_destination
-from joining import cluster_file
-from joining.certificates import Authority
-from joining.cluster_file import ClusterFile, Keys
-from joining.editing import apply_options, keep_remotes
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/command"))
+from quorate_command.cluster.client import Failure
+from quorate_command.copies.destination.rclone import Remote, read_destination
+from quorate_command.joining import cluster_file
+from quorate_command.joining.certificates import Authority
+from quorate_command.joining.cluster_file import ClusterFile, Keys
+from quorate_command.joining.editing import apply_options, keep_remotes
 
 FILE = ClusterFile("f", 3, False, ["a"], [], "00",
                    [Keys(Authority("a", "b"), Authority("c", "d"), "e")])

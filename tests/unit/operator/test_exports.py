@@ -8,14 +8,14 @@ import unittest
 from typing import Any, Optional
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "command"))
 
-from cluster.client import Failure, Misuse
-from tables.exports import Export
-from tables.formats import BATCH, PLAIN, find_format, has_lines
-from tables.lines import body_of, key_of
-from tables.options import Options
-from tables.stream import JsonStream
+from quorate_command.cluster.client import Failure, Misuse
+from quorate_command.tables.exports import Export
+from quorate_command.tables.formats import BATCH, PLAIN, find_format, has_lines
+from quorate_command.tables.lines import body_of, key_of
+from quorate_command.tables.options import Options
+from quorate_command.tables.stream import JsonStream
 
 ETCD = {"header": {"revision": 3}, "kvs": [
     {"key": "YQ==", "version": 1, "value": "cmVk"}, {"key": "/w==", "version": 1}], "count": 2,
@@ -42,7 +42,7 @@ class Exports(unittest.TestCase):
     def test_blocks_may_end_anywhere_but_the_file_may_not(self):
         for text in json.dumps(ETCD), json.dumps(ETCD, indent=1, sort_keys=True):
             for size in range(1, len(text)):
-                with mock.patch("tables.stream.BLOCK", size):
+                with mock.patch("quorate_command.tables.stream.BLOCK", size):
                     self.assertEqual(read(text=text), {b"a": b"red", b"\xff": b""})
             for end in range(text.index(":") + 1, len(text)):
                 self.refused("truncated", text=text[:end])
@@ -97,7 +97,8 @@ class Exports(unittest.TestCase):
                 keys(*numbers.split(), key_digits=digits)
 
     def test_a_long_document_is_told_from_a_malformed_one(self) -> None:
-        with mock.patch("tables.stream.BLOCK", 50), mock.patch("tables.exports.VALUE_MAX", 500):
+        with mock.patch("quorate_command.tables.stream.BLOCK", 50), \
+                mock.patch("quorate_command.tables.exports.VALUE_MAX", 500):
             for rest in [[]] * 500, "x" * 900:
                 self.refused("longer than", {"id": "a", "rest": rest}, key_columns=["id"])
             self.refused("malformed", text='{"id":"a",x' + " " * 900, key_columns=["id"])

@@ -10,15 +10,15 @@ import unittest
 from typing import List
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/operator"))
-from cluster.client import Failure
-from commands.joining import register
-from copies.directory.shelf import name_of
-from joining import (actions, admission, backups, cluster_file, hourly, own_settings, peers, places,
-                     steps)
-from joining.cluster_file import ClusterFile, Keys
-from joining.machine import Machine, Notes
-from joining.peers import Peer
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/command"))
+from quorate_command.cluster.client import Failure
+from quorate_command.commands.joining import register
+from quorate_command.copies.directory.shelf import name_of
+from quorate_command.joining import (actions, admission, backups, cluster_file, hourly,
+                                     own_settings, peers, places, steps)
+from quorate_command.joining.cluster_file import ClusterFile, Keys
+from quorate_command.joining.machine import Machine, Notes
+from quorate_command.joining.peers import Peer
 
 FILE = ClusterFile("family", 0, True, ["a"], [], "00" * 32, [Keys.make()])
 A, B = (Peer(host, "", True, host * 16, "debian") for host in "ab")

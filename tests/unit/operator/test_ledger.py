@@ -7,11 +7,11 @@ import sys
 import unittest
 from typing import Any, List, Tuple, Union
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "command"))
 
-from cluster.client import Failure
-from tables.options import NO_SIDE, Options, Side
-from tables.table import Table
+from quorate_command.cluster.client import Failure
+from quorate_command.tables.options import NO_SIDE, Options, Side
+from quorate_command.tables.table import Table
 
 SIDE = Side("side", ["d", "fee"], ["c"])
 ROWS = [("1", "Zoë", "-1980.50"), ("1", "ben", "1980.50"), ("12", "ben", "-0.05"),

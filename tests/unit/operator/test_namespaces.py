@@ -4,9 +4,9 @@ import pathlib
 import sys
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "command"))
 
-from cluster.namespaces import adding_command
+from quorate_command.cluster.namespaces import adding_command
 
 
 class AddingCommand(unittest.TestCase):

@@ -7,9 +7,9 @@ import sys
 import unittest
 from typing import Any, List
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "command"))
 
-from terminal.pieces import Pieces
+from quorate_command.terminal.pieces import Pieces
 
 
 class Output(io.BytesIO):

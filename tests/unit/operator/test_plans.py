@@ -5,9 +5,9 @@ import sys
 import unittest
 from typing import Any, Dict
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "command"))
 
-from cluster.plans import _describe
+from quorate_command.cluster.plans import _describe
 
 NO_LOSS = {"zone": "a", "partitions_without_quorum": 0, "partitions_losing_writes": 0}
 

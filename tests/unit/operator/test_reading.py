@@ -10,13 +10,13 @@ import unittest
 import urllib.parse
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "command"))
 
-from copies.backup import ranges
-from cluster.connections import Connections
-from tables.lines import read_lines
-from copies.restore.present import Present, find_other_keys
-from terminal.progress import Progress
+from quorate_command.copies.backup import ranges
+from quorate_command.cluster.connections import Connections
+from quorate_command.tables.lines import read_lines
+from quorate_command.copies.restore.present import Present, find_other_keys
+from quorate_command.terminal.progress import Progress
 
 
 def put(key, value="v", **more):
@@ -61,7 +61,7 @@ class Proxy:
 
 
 class Reading(unittest.TestCase):
-    @mock.patch("copies.backup.ranges.HELD_MAX", 150)
+    @mock.patch("quorate_command.copies.backup.ranges.HELD_MAX", 150)
     def test_each_key_comes_once_and_in_its_place(self):
         for seed, partitions in enumerate((1, 2, 16, 64, 64)):
             proxy, shares = Proxy(seed, partitions), []

@@ -6,9 +6,9 @@ import sys
 import unittest
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "command"))
 
-from commands import tokens
+from quorate_command.commands import tokens
 
 
 class Revoking(unittest.TestCase):

@@ -16,15 +16,15 @@ import unittest.mock
 
 sys.dont_write_bytecode = True
 DEPLOY = pathlib.Path(__file__).resolve().parents[3] / "deploy"
-sys.path.insert(0, str(DEPLOY / "operator"))
-from cluster import client  # noqa: E402
+sys.path.insert(0, str(DEPLOY / "command"))
+from quorate_command.cluster import client  # noqa: E402
 
 COMMAND = runpy.run_path(str(DEPLOY / "quorate"))
-PARSER = COMMAND["make_parser"](DEPLOY / "operator")
+PARSER = COMMAND["make_parser"]()
 # It tells when it would have to wait, so that the test can keep both pipes waiting once.
 COPY = """
 import os, select, sys
-from terminal import streams
+from quorate_command.terminal import streams
 wait = select.select
 select.select = lambda *files: (os.write(2, b"r" if files[0] else b"w"), wait(*files))
 os.set_blocking(0, False)
@@ -48,21 +48,21 @@ class Start(unittest.TestCase):
     def test_a_command_loads_only_its_own_module(self) -> None:
         for name in {words[0] for words, _ in commands(PARSER)}:
             with unittest.mock.patch("importlib.import_module", wraps=sys.modules.get) as load:
-                COMMAND["make_parser"](DEPLOY / "operator", COMMAND["find_command"](
+                COMMAND["make_parser"](COMMAND["find_command"](
                     ["--key", "get", "--url=put", name, "status"]))
             self.assertEqual(load.call_count, 1, name)
 
     def test_short_commands_do_not_load_the_library(self) -> None:
         loaded = subprocess.run([sys.executable, "-B", "-X", "importtime", DEPLOY / "quorate",
                                  "get", "--help"], capture_output=True, text=True, check=True)
-        self.assertRegex(loaded.stderr, r"(?m) cluster\.wire$")
+        self.assertRegex(loaded.stderr, r"(?m) quorate_command\.cluster\.wire$")
         self.assertNotRegex(loaded.stderr, r"(?m) (quorate|subprocess|concurrent\.futures)$")
 
     def test_only_the_owner_of_the_modules_keeps_their_bytecode(self) -> None:
         copy = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, copy)
         shutil.copy(DEPLOY / "quorate", copy)
-        folder = shutil.copytree(DEPLOY / "operator", copy / "operator",
+        folder = shutil.copytree(DEPLOY / "command", copy / "command",
                                  ignore=shutil.ignore_patterns("__pycache__"))
         folder.chmod(0o755)
         with unittest.mock.patch("os.geteuid", return_value=os.geteuid() + 1):
@@ -113,7 +113,7 @@ class Streams(unittest.TestCase):
         data = os.urandom(1 << 21)
         for unbuffered in ("", "1"):
             with subprocess.Popen(
-                    [sys.executable, "-B", "-c", COPY], cwd=DEPLOY / "operator", bufsize=0,
+                    [sys.executable, "-B", "-c", COPY], cwd=DEPLOY / "command", bufsize=0,
                     env={**os.environ, "PYTHONUNBUFFERED": unbuffered}, stdin=subprocess.PIPE,
                     stdout=subprocess.PIPE, stderr=subprocess.PIPE) as copy:
                 self.assertEqual(copy.stderr.read(1), b"r")

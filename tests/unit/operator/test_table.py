@@ -8,11 +8,11 @@ import sys
 import unittest
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
+sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "command"))
 
-from cluster.client import Failure, Misuse
-from tables.options import Options
-from tables.table import Table
+from quorate_command.cluster.client import Failure, Misuse
+from quorate_command.tables.options import Options
+from quorate_command.tables.table import Table
 
 PLAIN = "sku,name,price\na-1,Tea,1.5\n007,Grün,12\n"
 HOLDS = {"a-1": {"name": "Tea", "price": "1.5"}, "007": {"name": "Grün", "price": "12"}}
@@ -223,7 +223,7 @@ class Tables(unittest.TestCase):
     def test_no_cell_or_line_is_read_without_end(self):
         self.refused('a,b\n1,2\n3,"' + ("x" * 99999 + "\n") * 170, "line 3: a cell is longer",
                      separator=",")
-        with mock.patch("tables.table.LINE_MAX", 99):
+        with mock.patch("quorate_command.tables.table.LINE_MAX", 99):
             self.refused("a,b\n1,2\n" + "3," * 99, "line 3: it is far longer")
 
     def test_the_backslashes_of_cassandra(self):
@@ -236,7 +236,7 @@ class Tables(unittest.TestCase):
         for data, said in (twice.getvalue(), "twice"), (once, None):
             found = read(data, columns="kv", is_cassandra=True, backslashes=said)
             self.assertEqual([row["v"] for row in found.values()], texts)
-        with mock.patch("tables.table.warn") as warn:
+        with mock.patch("quorate_command.tables.table.warn") as warn:
             read('k,v\na,the \\"best\\"\n', names_line=1)
         self.assertIn("--cassandra", str(warn.mock_calls))
 

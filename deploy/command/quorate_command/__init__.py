@@ -1,0 +1,1 @@
+"""The modules of the operator's command, deploy/quorate."""

@@ -1,0 +1,168 @@
+"""Writes a booking, which is a group of rows, in one transaction and only once.
+
+Without markers, a booking's name is its Idempotency-Key, which only this cluster remembers. With
+them, it creates a key that every copy has too. Its Idempotency-Key is then new in each run, because
+an earlier one is refused after a restore, whether or not that has undone the booking.
+"""
+import json
+import re
+import secrets
+import threading
+import urllib.parse
+from collections import Counter
+from typing import Callable, Dict, List, Optional, Set
+
+from quorate_command.cluster.client import (Client, Failure, Misuse, Refused, printable,
+                                            until_refused)
+from quorate_command.cluster.wire import Document, dump
+from quorate_command.copies.backup.batches import NDJSON, take_answer
+from quorate_command.copies.restore.parcels import Parcel, short_hash
+from quorate_command.tables.lines import Item, key_of
+from quorate_command.terminal.progress import warn
+
+NO_ETAG = f'"{1:016x}{1:016x}"'  # This ETag is from 1970, so it never matches.
+NDJSON_LINES = 16  # A longer transaction has to be a JSON array.
+PADDED_MAX = 100  # So many markers that begin with a zero show how long such names are.
+REUSED = "idempotency-key-reused"
+# An import's marker has a hash of its rows. Any other value is an application's, and means "paid".
+ROWS = "rows "
+OWN_MARKER = re.compile(ROWS + "[0-9a-f]{32}")
+# A booking is not written if its key is remembered, if its marker exists, or if it has been
+# imported without one.
+REPLAYED, MARKED, UNMARKED = "replayed", "marked", "unmarked"
+
+
+class Conflict(Misuse):
+    """As with any Misuse, no request is retried."""
+
+    exit_status = 1
+
+
+def has_other_rows(found: Document, marker: Item) -> bool:
+    value = str(found.get("value"))
+    return bool(OWN_MARKER.fullmatch(value)) and value != marker["value"]
+
+
+class Bookings:
+    """`markers` is the prefix of their keys, or "" for none. `post` sends a plain batch and returns
+    its answers. `left_out` counts the bookings that were not written, by their reason."""
+
+    def __init__(self, namespace: str, markers: str,
+                 post: Callable[[Client, List[Item]], List[bytes]]) -> None:
+        self._namespace, self._markers, self._post = namespace, markers, post
+        self._run, self._lock = secrets.token_hex(8), threading.Lock()
+        self.left_out = Counter[str]()
+        self._widths: Optional[Set[int]] = None
+
+    def send(self, client: Client, parcel: Parcel) -> None:
+        """Additions to the same key are merged into one line."""
+        lines: Dict[bytes, Item] = {}
+        for item in parcel.items:
+            if (key := key_of(item)) in lines:
+                lines[key]["by"] += item["by"]
+            else:
+                lines[key] = Item({**item, "ns": self._namespace})
+        send = self._send_marked if self._markers else self._write
+        try:
+            reason = send(client, parcel, short_hash("together", parcel.group), [*lines.values()])
+        except Refused as refused:
+            if refused.kind == "history-lost":
+                raise Conflict(f"{printable(parcel.group)} may have been written before, and a "
+                               "restore may have undone that\n  What to do: check what it changes. "
+                               "Leave it out, and give what is missing another name.") from None
+            if refused.kind != REUSED:
+                raise
+            raise Conflict(f"{printable(parcel.group)} was written before, with other rows or with "
+                           "--markers, or an import tried to write it\n  What to do: check what it "
+                           "changed. Leave it out, and give what is missing another name."
+                           ) from None
+        with self._lock:
+            self.left_out[reason] += 1
+
+    def _line(self, op: str, key: str, members: Document) -> Item:
+        return Item({"op": op, "ns": self._namespace, "key": key, **members})
+
+    # With markers
+
+    def _send_marked(self, client: Client, parcel: Parcel, name: str, lines: List[Item]) -> str:
+        rows = sorted((one["key"], one.get("by"), one.get("value")) for one in lines)
+        marker = self._line("put", self._markers + parcel.group, {
+            "value": ROWS + short_hash(rows), "if-none-match": "*", "ttl": "none"})
+        if self._is_marked(client, parcel, marker):
+            return "" if parcel.is_in_doubt else MARKED
+        if self._was_transaction(client, name, [marker, *lines]):
+            # This is refused if the rows have changed, and otherwise writes nothing.
+            with until_refused("history-lost"):
+                self._write(client, parcel, name, lines)
+            warn(f"{printable(parcel.group)} was imported without a marker")
+            return UNMARKED
+        with until_refused("precondition-failed"):
+            return self._write(client, parcel, short_hash(self._run, name), [marker, *lines])
+        # The retry then compares that marker.
+        raise Failure(f"somebody else has just written {printable(marker['key'])}")
+
+    def _is_marked(self, client: Client, parcel: Parcel, marker: Item) -> bool:
+        names = [parcel.group, *self._find_spellings(client, parcel.group)]
+        reads = [self._line("get", self._markers + name, {"level": "strong"}) for name in names]
+        found, *others = [take_answer(client, read, json.loads(answer))
+                          for read, answer in zip(reads, self._post(client, reads))]
+        if not found:
+            for name, other in zip(names[1:], others):
+                if other and not has_other_rows(other, marker):
+                    raise Conflict(f"{parcel.group} seems to be the booking {name}, which is paid; "
+                                   "a spreadsheet may have changed its zeros\n  What to do: write "
+                                   "the names as before. If it is a new booking, give it a name "
+                                   "that differs in more than zeros.")
+            return False
+        if has_other_rows(found, marker):
+            raise Conflict(f"{printable(parcel.group)} was written before, with other rows\n  What "
+                           "to do: check what it changed. Leave it out, and give what is missing "
+                           "another name. If names recur each day, put the day into --markers.")
+        return True
+
+    def _find_spellings(self, client: Client, name: str) -> List[str]:
+        """Returns the other names that a number may be paid under, with more zeros or fewer."""
+        if not re.fullmatch("[0-9]+", name):
+            return []
+        if self._widths is None:
+            query = urllib.parse.urlencode(
+                {"prefix": self._markers + "0", "limit": PADDED_MAX, "level": "quorum",
+                 "timeout": "20s"}, quote_via=urllib.parse.quote)
+            listed = client.get(f"/v1/kv/{self._namespace}?{query}")["keys"]
+            names = (urllib.parse.unquote(one["key"]).removeprefix(self._markers) for one in listed)
+            self._widths = {len(one) for one in names if one.isdigit()}
+        return sorted({name.lstrip("0").zfill(width) for width in (1, *self._widths)} - {name})
+
+    def _was_transaction(self, client: Client, name: str, lines: List[Item]) -> bool:
+        """Checks that are never true find an import without markers. The cluster remembers their
+        refusal, which in turn stops a later import without markers."""
+        try:
+            self._post_atomic(client, name, [
+                self._line("check", one["key"], {"if-match": NO_ETAG}) for one in lines])
+        except Refused as refused:
+            if refused.kind == REUSED:
+                return bool(refused.problem.get("earlier_outcome") != "not-applied")
+            # After a restore, the refusal of an earlier check is not repeated.
+            if refused.kind not in ("precondition-failed", "history-lost"):
+                raise
+        return False
+
+    # Requests
+
+    def _write(self, client: Client, parcel: Parcel, name: str, lines: List[Item]) -> str:
+        """Returns REPLAYED if it was, although no attempt of this run can have written it."""
+        was_in_doubt, parcel.is_in_doubt, repeats = parcel.is_in_doubt, True, client.repeats
+        try:
+            answer = self._post_atomic(client, name, lines)
+        except Refused as refused:
+            parcel.is_in_doubt = was_in_doubt or refused.is_in_doubt or client.repeats != repeats
+            raise
+        is_own = was_in_doubt or client.repeats != repeats
+        return REPLAYED if b'"idempotent-replayed":' in answer and not is_own else ""
+
+    @staticmethod
+    def _post_atomic(client: Client, name: str, lines: List[Item]) -> bytes:
+        body, headers = ("\n".join(map(dump, lines)), NDJSON) if len(lines) <= NDJSON_LINES else \
+            (dump(lines), {"Content-Type": "application/json"})
+        return client.open("POST", "/v1/batch?atomic=1&timeout=20s", body.encode(),
+                           {**headers, "Idempotency-Key": f'"{name}"'}, is_safe=True).read()

@@ -1,0 +1,78 @@
+"""Checks the groups of rows that are written atomically. With amounts, these are bookings."""
+import decimal
+from typing import Dict, Optional
+
+from quorate_command.cluster.client import printable
+from quorate_command.tables.faults import Fault
+from quorate_command.tables.lines import Item
+from quorate_command.tables.options import Options
+from quorate_command.tables.rules import AMOUNT_MAX, KEY_MAX
+
+TOGETHER_MAX = 100  # A transaction may have this many keys.
+
+
+class Groups:
+    """A group's rows must be adjacent. If any booking has several rows, the file is taken for
+    double-entry bookkeeping, where a sum other than 0 reveals a cut file or a missing sign."""
+
+    def __init__(self, options: Options) -> None:
+        self._options, self._column = options, printable(options.together or "")
+        self._last: Dict[str, int] = {}  # the line of each group's last row
+        self._group = ""
+        self._sums: Dict[str, int] = {}  # what the current group adds to each key
+        self._rows = self._most_rows = 0  # in the current group, and in any
+        self._unbalanced: Optional[Fault] = None
+
+    def add(self, item: Item) -> None:
+        """Takes the next row, or raises Fault."""
+        markers, key = self._options.markers, item["key"]
+        if item.group != self._group:
+            self._begin(item.group)
+        self._rows += 1
+        self._most_rows = max(self._most_rows, self._rows)
+        if markers and key.startswith(markers):
+            raise Fault(f"the key {printable(key)} could be taken for a marker",
+                        "give --markers a prefix that no other key has")
+        self._last[item.group] = item.line
+        self._sums[key] = self._sums.get(key, 0) + item.get("by", 0)
+        if abs(self._sums[key]) > AMOUNT_MAX:
+            raise Fault(f"{self._describe(item.group)} adds more to {printable(key)} than 64 bits "
+                        "can hold", "correct its amounts")
+        if len(self._sums) > (most := TOGETHER_MAX - bool(markers)):
+            raise Fault(f"{self._describe(item.group)} has more than {most} keys, the most that "
+                        "can be written together", "divide it")
+
+    def _describe(self, group: str) -> str:
+        return f"{self._column} {printable(group)}"
+
+    def _begin(self, group: str) -> None:
+        if group in self._last:
+            raise Fault(f"{self._describe(group)} has ended in line {self._last[group]} already",
+                        f"sort the rows by {self._column}")
+        if (markers := self._options.markers) and len((markers + group).encode()) > KEY_MAX:
+            raise Fault(f"its marker would be longer than {KEY_MAX} bytes",
+                        f"shorten --markers, or the {self._column}")
+        self._note_sum()
+        self._group, self._sums, self._rows = group, {}, 0
+
+    def _note_sum(self) -> None:
+        if not self._unbalanced and (total := sum(self._sums.values())):
+            self._unbalanced = Fault(
+                f"the rows of {self._describe(self._group)}, which ends in line "
+                f"{self._last[self._group]}, add up to "
+                f"{decimal.Decimal(total).scaleb(-(self._options.scale or 0)):f} instead of 0",
+                "check that the file is complete. If debits have no sign, use --side or "
+                "--subtract. If money is meant to come in or go out, add --allow-unbalanced")
+
+    def are_all_balanced(self) -> bool:
+        """Requires that all rows were added."""
+        self._note_sum()
+        return self._most_rows > 1 and not self._unbalanced
+
+    def check_balance(self) -> bool:
+        """Requires that all rows were added. Raises Fault for a booking that has to add up to 0 and
+        does not. Returns whether the last one has several rows that do."""
+        self._note_sum()
+        if self._most_rows > 1 and self._unbalanced and not self._options.allows_unbalanced:
+            raise self._unbalanced
+        return self._rows > 1 and not sum(self._sums.values())
