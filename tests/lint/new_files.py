@@ -8,7 +8,10 @@ from tree import NoHistory
 FIRST_RELEASE = "ad14f02"
 # Git does not recognise a file that was moved after half of it had changed. Each pair is a pattern
 # for the beginning of today's paths, and the folder that the first release had in its place.
-MOVED = (("api/shared/records/", "api/version/"), ("api/shared/", "api/"))
+MOVED = (("api/shared/records/", "api/version/"), ("api/shared/", "api/"),
+         (r"tests/integration/suites/\w+/", "tests/integration/"),
+         ("tests/unit/(http/syntax|text)/", "tests/unit/http/"),
+         ("tests/unit/server/background/", "tests/unit/server/"))
 
 
 def new_files(tree, suffixes):

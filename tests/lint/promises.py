@@ -33,9 +33,11 @@ def _is_in_gate(tree: Tree, test: str) -> bool:
         labels = re.search(rf"quo_add_test\({re.escape(test)} ([^)]*)",
                            _read(tree, "tests/sim/CMakeLists.txt"))
     elif test.startswith("integration."):
-        labels = re.search(r"(?m)^# labels: (.*)", _source(tree, test, ".py"))
+        found = tree.root.glob(f"tests/integration/suites/*/test_{test.partition('.')[2]}.py")
+        labels = re.search(r"(?m)^# labels: (.*)",
+                           "".join(path.read_text(encoding="utf-8") for path in found))
     else:
-        return bool(_source(tree, test, ".c"))
+        return bool(_source(tree, test))
     return labels is not None and "night" not in labels[1].split()
 
 
@@ -44,12 +46,12 @@ def _knows_mutant(tree: Tree, test: str, mutant: str) -> bool:
         return False
     if test.startswith("sim."):
         return mutant in _read(tree, "tests/sim/mutant_seeds.txt").split()
-    return re.search(rf"\bQUO_MUTANT_{mutant}\b", _source(tree, test, ".c")) is not None
+    return re.search(rf"\bQUO_MUTANT_{mutant}\b", _source(tree, test)) is not None
 
 
-def _source(tree: Tree, test: str, suffix: str) -> str:
+def _source(tree: Tree, test: str) -> str:
     *folders, name = test.split(".")
-    return _read(tree, f"tests/{'/'.join(folders)}/test_{name}{suffix}")
+    return _read(tree, f"tests/{'/'.join(folders)}/test_{name}.c")
 
 
 def _read(tree: Tree, path: str) -> str:

@@ -299,6 +299,13 @@ class ShapeTest(Planted):
             self.plant(f"proxy/seats/part{number}.h", "")
         self.assertTrue(any("proxy/seats" in f for f in self.findings(shape)))
 
+    def test_folder_of_tests(self):
+        for number in range(shape.FILES_MAX):
+            self.plant(f"tests/many/test_{number}.py", "")
+        self.assert_clean(shape)
+        self.plant("tests/many/test_more.c", "")
+        self.assertTrue(any("tests/many" in f for f in self.findings(shape)))
+
 
 class TextTest(Planted):
     def test_clean(self):
@@ -465,8 +472,8 @@ class PromisesTest(Planted):
         self.plant("tests/sim/mutant_seeds.txt", "NO_TWICE 1 1\nGONE 1 1\n")
         self.plant("tests/unit/api/test_twice.c", "int planted = QUO_MUTANT_NO_TWICE;\n")
         self.plant("tests/unit/api/test_other.c", "int planted;\n")
-        self.plant("tests/integration/test_day.py", "# labels: integration\n")
-        self.plant("tests/integration/test_more.py", "# labels: integration night\n")
+        self.plant("tests/integration/suites/api/test_day.py", "# labels: integration\n")
+        self.plant("tests/integration/suites/api/test_more.py", "# labels: integration night\n")
 
     def test_clean(self):
         for evidence in ("(`sim.day`, `NO_TWICE`)", "(`unit.api.twice`, `NO_TWICE`)",

@@ -20,8 +20,9 @@ def check(tree):
 
 def _folders(tree):
     """More files than that show nobody what a folder is for."""
+    tests = [path for path in tree.files({".c", ".py"}, ("tests",)) if "/test_" in path]
     counts = collections.Counter(path.rsplit("/", 1)[0]
-                                 for path in tree.files({".c", ".h", ".def"}, CODE))
+                                 for path in tree.files({".c", ".h", ".def"}, CODE) + tests)
     return [f"{folder}:1: {count} files, at most {FILES_MAX}: give a part of them a folder"
             for folder, count in sorted(counts.items()) if count > FILES_MAX]
 

@@ -4,7 +4,7 @@
 
 Their directories, and the stores of both clusters, are in tests/golden. This makes them again:
 
-    tests/integration/test_stored_mirrors.py --make
+    env -C tests/integration python3 -m suites.copies.test_stored_mirrors --make
 """
 import json
 import os

@@ -5,7 +5,7 @@
 Only old programs can make these stores: 0.2.0 gives each batch intents of its own [X21], and both
 it and 0.3.0 forget outcomes [X13]. This makes tests/golden/batches-0.2.0.tar.xz again:
 
-    tests/integration/test_stored_batches.py --make 0.2.0
+    env -C tests/integration python3 -m suites.copies.test_stored_batches --make 0.2.0
 """
 import json
 import re

@@ -70,9 +70,9 @@ class Arm64(unittest.TestCase):
                                   f"LD_LIBRARY_PATH={libraries}", str(build / program)])
             (FOLDER / program).write_text(f'#!/bin/sh\nexec {command} "$@"\n')
             (FOLDER / program).chmod(0o755)
-        for test, *cases in (["test_main_job.py"], ["test_stored_data.py"],
-                             ["test_access.py", "Rights.test_every_operation"]):
-            print(test, call(sys.executable, pathlib.Path(__file__).with_name(test), *cases,
+        for test, *cases in (["api/test_main_job.py"], ["copies/test_stored_data.py"],
+                             ["cluster/test_access.py", "Rights.test_every_operation"]):
+            print(test, call(sys.executable, pathlib.Path(__file__).parents[1] / test, *cases,
                              QUORATE_BIN=str(FOLDER), QUORATE_PATIENCE="4"))
 
     def run_program(self, source, *files):

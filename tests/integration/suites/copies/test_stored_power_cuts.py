@@ -4,7 +4,7 @@
 
 This builds a release, and makes its archives in tests/golden/power-cuts:
 
-    tests/integration/test_stored_power_cuts.py --make 0.9.0
+    env -C tests/integration python3 -m suites.copies.test_stored_power_cuts --make 0.9.0
 """
 import sys
 import unittest

@@ -6,8 +6,9 @@ what its proxy answered from them, are in tests/golden, as data-VERSION.tar.xz.
 To make such a file, with the programs of that release (releases.py has the commits), whose
 clocks begin in 2024 so that no clock of today is behind them:
 
-    QUORATE_BIN=BUILD tests/integration/test_stored_data.py --make data 0.7.0
-    QUORATE_BIN=BUILD tests/integration/test_stored_data.py --make state 0.7.0
+    cd tests/integration
+    QUORATE_BIN=BUILD python3 -m suites.copies.test_stored_data --make data 0.7.0
+    QUORATE_BIN=BUILD python3 -m suites.copies.test_stored_data --make state 0.7.0
 
 Backups in it are written by deploy/quorate of this checkout, which must then be that release's too.
 """

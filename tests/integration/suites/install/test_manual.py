@@ -15,7 +15,8 @@ OTHER_PAGES = {"by-hand", "containers-by-hand", "joining", "destination", "recov
                "backup", "command", "containers", "etcd", "import", "install", "mirror", "release",
                "monitoring", "verify"}
 # These files type the blocks of all other pages.
-TYPISTS = ("manual/operating.py", "hosts/sites.py", "test_manual.py", "test_manual_archive.py")
+TYPISTS = ("manual/operating.py", "hosts/sites.py", "suites/install/test_manual.py",
+           "suites/install/test_manual_archive.py")
 # A machine made of namespaces has no disks, no keys for gpg, and no sources.
 NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
 
@@ -23,7 +24,7 @@ NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
 class Blocks(unittest.TestCase):
     def test_no_block_is_left_out(self):
         typed = re.findall(r'block\("([\w-]+)", "([^"]+)"\)', "".join(
-            (pathlib.Path(__file__).parent / name).read_text() for name in TYPISTS))
+            (pathlib.Path(__file__).parents[2] / name).read_text() for name in TYPISTS))
         for page in {path.stem for path in DOCS.glob("*.md")} - OTHER_PAGES:
             known = [*NOT_TYPED, *(words for name, words in typed if name == page)]
             for text in blocks_of(page):
