@@ -56,7 +56,8 @@ def register(subparsers) -> None:
         "backup", help="back up the cluster into a directory",
         description="Copies all namespaces as of one moment, while the cluster keeps serving. "
                     "Needs the right to read them all. Exit status: 0 if the backup is complete, "
-                    "3 if something was left out or --copy-to has failed, else 1.")
+                    "3 if something was left out, --copy-to has failed or a duration is "
+                    "ambiguous, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="a new or empty directory; with --keep, always the same one")
     add_choice(parser)
@@ -157,12 +158,16 @@ def run_job(client: Client, args: argparse.Namespace) -> Made:
     """Makes one backup on this machine. It reports only a failure."""
     stack = contextlib.ExitStack()
     try:
-        return make_next(client, argparse.Namespace(**vars(args)), stack)
+        made = make_next(client, argparse.Namespace(**vars(args)), stack)
     except (Failure, OSError) as failure:
         reporting.report(client, args, failure)
         raise
     finally:
         stack.close()
+    if doubt := rotation.find_doubt(args):
+        print(f"quorate: {doubt}", file=sys.stderr)
+        return made._replace(status=made.status or 3, trouble=made.trouble or doubt)
+    return made
 
 
 def make_next(client: Client, args: argparse.Namespace, stack: contextlib.ExitStack) -> Made:

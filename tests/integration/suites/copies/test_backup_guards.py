@@ -56,6 +56,19 @@ class Names(GuardTest):
             self.said(*timer)
 
 
+class Durations(GuardTest):
+    def test_a_unit_that_may_be_months_stops_no_backup_and_fails_the_status(self) -> None:
+        self.source = self.cluster(nodes=1, replicas=1)
+        for number, options in enumerate((["--keep=6m"], ["--keep=1d", "--copy-keep=6m"],
+                                          ["--keep=1d", "--base-every=6m"]), 1):
+            self.assertRegex(self.said("backup", "all", "--max-age=3h", *options, status=3),
+                             f"(?s){options[-1].replace('=', ' ')} can mean.* 6min or 186d")
+            self.assertEqual(len(list(self.folder.glob("all/2*"))), number)
+        self.assertIn("6min or 186d", self.said("status", status=1))
+        self.said("backup", "all", "--max-age=3h", "--keep=6min")
+        self.said("status", "--wait=60")
+
+
 class Overflow(GuardTest):
     def test_a_counter_that_cannot_be_read_stops_no_copy_and_is_not_forgotten(self) -> None:
         """Each replica counts its own additions, and only their sum overflows."""

@@ -31,6 +31,7 @@ from quorate_command.copies.directory.shelf import (LATEST, NAME, History, Shelf
 from quorate_command.terminal.progress import quantity, warn
 
 DAY = 86400
+MONTH = 31 * DAY
 UNITS = {name: seconds for seconds, names in {
     0.001: "ms", 1: "s second seconds", 60: "m min minute minutes", 3600: "h hour hours",
     DAY: "d day days", 7 * DAY: "w week weeks"}.items() for name in names.split()}
@@ -49,12 +50,26 @@ def format_duration(seconds: float) -> str:
     return f"{round(seconds / UNITS[unit])}{unit}"
 
 
+class PerhapsMinutes(float):
+    """A duration whose unit m was taken for months."""
+
+
 def read_keep(text: str) -> float:
     """Other backup tools take m for months, and what is deleted too early cannot be got back."""
     if match := re.fullmatch("([1-9][0-9]{0,4}) ?m", text):
-        raise argparse.ArgumentTypeError(f"{text} can mean minutes or months: write {match[1]}min "
-                                         f"or {31 * int(match[1])}d")
+        return PerhapsMinutes(int(match[1]) * MONTH)
     return read_duration(text)
+
+
+def find_doubt(args: argparse.Namespace) -> Optional[Failure]:
+    """A refusal would leave an unattended job without backups, so this is asked after each one."""
+    for option in "keep", "copy-keep", "base-every":
+        if isinstance(seconds := getattr(args, option.replace("-", "_")), PerhapsMinutes):
+            count = round(seconds / MONTH)
+            return Failure(f"the backup was made, but --{option} {count}m can mean minutes or "
+                           "months. It was taken for months, which may fill the disk\n  What to "
+                           f"do: write {count}min or {format_duration(seconds)}.")
+    return None
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
