@@ -2,7 +2,7 @@
 import argparse
 
 from quorate_command.cluster import growing
-from quorate_command.cluster.client import Client
+from quorate_command.cluster.client import Client, Failure, until_refused
 
 
 def register(subparsers) -> None:
@@ -18,7 +18,10 @@ def register(subparsers) -> None:
 
 
 def run(client: Client, args: argparse.Namespace) -> int:
-    if args.action == "grow":
-        return growing.grow(client, args)
-    growing.decline(client)
+    with until_refused("not-found", then=Failure(
+            "this proxy is of an earlier release, which cannot decide on copies\n  What to do: "
+            "upgrade it, or name a newer one with --url.")):
+        if args.action == "grow":
+            return growing.grow(client, args)
+        growing.decline(client)
     return 0

@@ -383,6 +383,9 @@ class Upgrade(unittest.TestCase):
         self.cluster.proxies[0].start()
         self.cluster.wait_for_links()
         self.cluster.quorate("namespace", "add", "one", "--kind", "cas", "--n", "1")
+        for action in "grow", "keep":
+            self.assertIn("proxy is of an earlier release",
+                          self.cluster.quorate("copies", action, proxy=1, status=1))
         self.cluster.quorate("copies", "keep")
         self.cluster.quorate("namespace", "add", "three", "--kind", "cas", proxy=1)
         self.assertEqual(self.cluster.client(1).put("a", b"b", namespace="one").status, 204)
