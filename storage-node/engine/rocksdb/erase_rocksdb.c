@@ -1,6 +1,7 @@
 #include "storage-node/engine/rocksdb/erase_rocksdb.h"
 
 #include <fcntl.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -24,7 +25,17 @@ static void save_last_pass(struct quo_erase *erase, int directory, uint64_t ms)
     close(fd);
 }
 
-/* A store without the file counts from now, so that an upgrade does not begin with a pass. */
+/* Nodes are installed or upgraded together, and would otherwise all rewrite their files at once in
+ * every interval. Half an interval is left, so that an upgrade does not begin with a pass. */
+static uint64_t draw_head_start_ms(const struct quo_erase *erase)
+{
+    uint64_t drawn;
+
+    if (getrandom(&drawn, sizeof drawn, 0) != (ssize_t)sizeof drawn)
+        return 0;
+    return drawn % (erase->every_ms / 2 + 1);
+}
+
 static void load_last_pass(struct quo_erase *erase, int directory, uint64_t now_ms)
 {
     struct stat file;
@@ -33,7 +44,7 @@ static void load_last_pass(struct quo_erase *erase, int directory, uint64_t now_
         erase->last_ms =
             (uint64_t)file.st_mtim.tv_sec * 1000 + (uint64_t)file.st_mtim.tv_nsec / 1000000;
     else
-        save_last_pass(erase, directory, now_ms);
+        save_last_pass(erase, directory, now_ms - draw_head_start_ms(erase));
 }
 
 /* Returns the key up to which the list can be dropped, or 0. The newest of the old entries stays,

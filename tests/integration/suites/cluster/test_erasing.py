@@ -4,6 +4,7 @@
 import contextlib
 import json
 import os
+import time
 import unittest
 import urllib.parse
 
@@ -64,6 +65,18 @@ class Erasing(unittest.TestCase):
             client.put("new", b"x")
             self.assertEqual([one["key"] for one in
                               self.changes_since(client, position).json["changes"]], ["new"])
+
+    def test_nodes_that_start_together_rewrite_their_files_at_different_times(self) -> None:
+        began = time.time()
+        with Cluster(nodes=3) as cluster:
+            files = [node.data / "store/ERASED" for node in cluster.nodes]
+            wait_until(lambda: all(file.exists() for file in files), 60, "each has its schedule")
+            for node in cluster.nodes:  # The file gets its time only after it is made.
+                self.assertEqual(node.terminate(), 0)
+            times = [file.stat().st_mtime for file in files]
+            self.assertGreater(max(times) - min(times), 60)
+            self.assertGreater(min(times), began - 3.5 * 86400 - 1)
+            self.assertLess(max(times), time.time())
 
     def changes_since(self, client, position):
         return client.request("GET", f"/v1/changes/default?since={urllib.parse.quote(position)}")
