@@ -49,4 +49,8 @@ void quo_proxy_warn_if_zone_missing(const struct quo_map *map);
  * let everybody in. */
 bool quo_proxy_is_local(void);
 
+/* A container has to listen beyond loopback even for its own host. The value "direct" allows that,
+ * and still keeps out the web pages that "local" does. */
+bool quo_proxy_refuses_foreign_hosts(void);
+
 #endif

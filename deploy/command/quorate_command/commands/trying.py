@@ -21,7 +21,8 @@ later start without them changes nothing.
   QUORATE_TRIP_MS    milliseconds for a round trip between two regions (200)
   QUORATE_NODE_PORT  where to begin looking for free ports for the nodes (7101; with regions 7201)
   QUORATE_LISTEN     0.0.0.0 lets clients on other machines, or outside a container, reach the
-                     proxies; without QUORATE_GUARD they may do everything (127.0.0.1)
+                     proxies; without QUORATE_GUARD they may do everything, but need an IP address
+                     or a host name without a dot (127.0.0.1)
   QUORATE_DATA       directory for data, settings, logs and pid files (~/.local/state/quorate/try;
                      in the sources build/quickstart; with regions, the name ends in -regions)
   QUORATE_BIN        directory of quorate-node and quorate-proxy (that of quorate; in the sources

@@ -19,7 +19,7 @@ from quorate_command.local.processes import wait_until
 
 LOCK_SECONDS = 20  # A renewal ends sooner.
 REMAKE_IDENTITY = HOME / "remake-identity" if IN_SOURCES else PROGRAMS / "quorate-remake-identity"
-NO_ACCESS_FILE = ("", "local", "none")  # These values of the setting access name no file.
+NO_ACCESS_FILE = ("", "local", "direct", "none")  # These values of access name no file.
 LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 

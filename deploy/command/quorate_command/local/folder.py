@@ -111,7 +111,7 @@ class Folder:
         return int(found[1]) if found else None
 
     def is_guarded(self, proxy: str = "proxy-1") -> bool:
-        return bool(re.search(r'(?m)^access = (?!"none")', self.read(f"{proxy}.conf")))
+        return bool(re.search(r'(?m)^access = (?!"none"|"direct")', self.read(f"{proxy}.conf")))
 
     def served_port(self, name: str) -> Optional[int]:
         """Returns a node's admin port, or a proxy's port for clients."""

@@ -262,10 +262,11 @@ def _update_proxies(processes: Processes, spec: Spec) -> None:
             processes.stop(name)
             # One event loop is enough, since all processes share the cores of this machine.
             _write_settings(folder, name, [lines[0], "loops = 1;", *lines[1:]])
-        # QUORATE_LISTEN has chosen an open port. A user's own setting access stays as it is.
+        # QUORATE_LISTEN has chosen an open port, but not that web pages may use it. A user's own
+        # setting access stays as it is.
         text = folder.read(f"{name}.conf")
         if host() != "127.0.0.1" and "access" not in own_settings.parse(text):
-            _write_settings(folder, name, [*text.splitlines(), 'access = "none";'])
+            _write_settings(folder, name, [*text.splitlines(), 'access = "direct";'])
     for name in folder.names("proxy"):
         if number_of(name) > spec.proxies:
             processes.stop(name)

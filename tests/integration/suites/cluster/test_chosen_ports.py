@@ -48,6 +48,7 @@ CASES: list[tuple[str, str, str, dict[str, str], str]] = [
     ("proxy", "near", EVERYWHERE + OFF, {}, NONE),
     ("proxy", "near", EVERYWHERE + NONE, {}, ""),
     ("proxy", "near", EVERYWHERE, {"ACCESS": "none"}, ""),
+    ("proxy", "near", EVERYWHERE, {"ACCESS": "direct"}, ""),
     ("proxy", "near", HTTPS, {}, NONE),
     ("proxy", "near", HTTPS.replace("}", 'client_ca = "PEM"; }'), {}, ""),
     ("proxy", "near", EVERYWHERE + HTTPS.replace("}", 'client_ca = "PEM"; }'), {}, NONE),

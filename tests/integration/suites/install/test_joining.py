@@ -152,7 +152,13 @@ class Foreground(InForeground):
         self.assertIn("empty and ready", self.quorate("try reset"))
         time.sleep(1.5)  # It looks for its processes once a second.
         self.assertIn("bank", self.quorate("namespace list --url http://127.0.0.2:8080"))
+        by_foreign_name = "namespace list --url http://127.0.0.2:8080 -H Host:page.example"
+        self.assertIn("serves only local host names", self.quorate(by_foreign_name, 1))
         self.assertIsNone(trial.poll())
+        self.stop(trial)
+        trial = self.start(1, "try run", QUORATE_LISTEN="0.0.0.0", QUORATE_PROXY_ACCESS="none")
+        self.await_words(1, "The cluster is running")
+        self.assertIn("bank", self.quorate(by_foreign_name))
         self.stop(trial)
 
     def test_the_first_process_of_a_container_misses_no_early_sigterm(self) -> None:
