@@ -34,10 +34,12 @@ class Page(WithSsh):
         self.install()
         for heading, count in (("The five commands", 5), ("Add or replace a machine", 1),
                                ("Revoke a token", 1)):
-            self.assertEqual(len(re.findall(r"[\n;|&]", under(heading))), count)
+            commands = under(heading).replace("(umask 077;", "(")
+            self.assertEqual(len(re.findall(r"[\n;|&]", commands)), count)
         said = self.type(COMPUTER, under("The five commands"))
         self.assertRegex(said, "node-1: waiting for 10.0.0.2 and 10.0.0.3(?s:.*)node-3: joined")
         self.assertNotIn("there is no namespace", said)
+        self.assertEqual(self.type(COMPUTER, "stat -c %a shop.token").strip(), "600")
         self.assertEqual(self.type(COMPUTER, under("The first write")), "blue")
         self.assertEqual(self.status_with("-H 'Authorization:'"), "401")
         self.await_well(1)
