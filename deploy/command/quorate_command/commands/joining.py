@@ -109,7 +109,9 @@ def _add_machine_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("file", metavar="FILE", nargs="?", default="-",
                         help="the cluster file (default: the standard input)")
     role = parser.add_mutually_exclusive_group()
-    role.add_argument("--replace", metavar="NODE", help="take the place of this node")
+    role.add_argument("--replace", metavar="NODE",
+                      help="take the place of this node; if its machine is silent, you promise "
+                           "that it has stopped for good")
     role.add_argument("--proxy-only", action="store_true", help="run no storage node here")
     parser.add_argument("--keep-copies", action="store_true",
                         help="decline the three copies that a cluster gets with its third node")
