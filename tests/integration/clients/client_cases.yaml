@@ -507,6 +507,16 @@ cases:
     - {relay: [~, outage]}
     - {transaction: [*cake], marker: "${k}z", raises: OutcomeUnknown, error: {idempotency_key: ~}}
 
+  a null never switches a guard off:
+    steps:
+    - {put: [bank, $k, old]}
+    - {transaction: [[{op: put, ns: bank, key: $k, key-base64: ~, value: new, if-match: ~}]], raises: NotApplied,
+       error: {slug: bad-body, detail: !matches is null}}
+    - {batch: [[{op: put, ns: bank, key: $k, key-base64: ~, value: new, session-token: ~},
+                {op: add, ns: bank, key: ~, key-base64: bnVsbA==, by: -1, min: ~},
+                {op: get, ns: bank, key: $k, key-base64: ~}]],
+       gives: [{status: 400}, {status: 400}, {value: old}]}
+
   a changed order says what became of the first:
     steps:
     - {transaction: [*pay], idempotency_key: $k}

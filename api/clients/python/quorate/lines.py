@@ -177,7 +177,9 @@ def _members_of(line: AnyLine) -> Mapping[str, Any]:
 
 def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
     """Returns a copy of a batch line in which bytes are encoded as base64."""
-    ready = dict(line)
+    # With both spellings of the key, a proxy would take a condition of None for no condition.
+    ready = {name: member for name, member in line.items()
+             if member is not None or name not in ("key", "key-base64")}
     key = ready.get("key")
     if isinstance(key, str) and not key.isascii() and re.search("[\ud800-\udfff]", key):
         ready["key"] = _bytes("the key", key)
