@@ -479,8 +479,17 @@ cases:
     - {transaction: [[*credit, *debit]], marker: "${k}z", marker_namespace: shop, gives: []}
     - {transaction: [[*debit, !line {add: [shop, $k, 6]}]], marker: "${k}z", marker_namespace: shop, raises: MarkerConflict}
     - {get: [shop, "${k}z"], raises: NotFound}
+    # Outside the marker's own namespace, only a digest of this very payment proves that it was made.
     - {put: [shop, "${k}old", ""]}
-    - {transaction: [*sale], marker: "${k}old", marker_namespace: bank, gives: []}
+    - {transaction: [*sale], marker: "${k}old", marker_namespace: bank, raises: MarkerConflict,
+       error: {outcome: unknown, detail: !matches does not say which payment}}
+    - {transaction: [*sale], marker: "${k}old", marker_namespace: shop, gives: []}
+    - {transaction: [&note [!line {put: [shop, "${k}n", tea]}]], marker: "${k}t", marker_terms: tea}
+    - {transaction: [*sale], marker: "${k}t", marker_namespace: bank, raises: MarkerConflict}
+    - {transaction: [*sale], marker: "${k}t", marker_namespace: bank, marker_terms: tea, gives: []}
+    - {transaction: [*note], marker: "${k}u"}
+    - {transaction: [[!line {put: [bank, "${k}n", x]}, !line {put: [shop, "${k}n", x]}]], marker: "${k}u",
+       marker_namespace: bank, raises: MarkerConflict}
     # Errors count only the caller's lines.
     - {transaction: [[*debit, !line {add: [shop, $k, 5], max: 0}]], marker: "${k}y", marker_namespace: bank,
        raises: ConditionFailed, error: {line: 2, failed_line: {namespace: shop}}}

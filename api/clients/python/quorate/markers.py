@@ -41,6 +41,7 @@ class _Marker:
         used = {line.namespace for line in payment if line.record()[2] == _bytes("the marker", key)}
         if home in used:
             raise ValueError(f"a line has the key {_shown(key)}, which the marker itself uses")
+        self._home = home
         self.lines = [Line.put(home, key, self._value(home), ttl="none", only_new=True),
                       *(Line.check(name, key, only_new=True)
                         for name in names if name != home and name not in used)]
@@ -63,9 +64,18 @@ class _Marker:
             raise _recast(error, "unknown", " The marker's key was in use, but could not be read. "
                                             "Repeat the call with the same marker.") from None
         own, marker = self._value(namespace).encode(), MARKER.fullmatch(found)
-        if marker and (found == own or marker[2] != own.split()[0]):
+        is_comparable = marker is not None and marker[2] == own.split()[0]
+        # The caller has set the name aside only in one namespace. Elsewhere it may be anybody's.
+        if namespace == self._home:
+            if marker and (found == own or not is_comparable):
+                return
+        elif found == own and (self._terms is not None or
+                               any(line.operation == "add" for line in self._payment)):
             return
-        what = "is the marker of a different payment" if marker else "has a value that is no marker"
+        what = "has a value that is no marker" if not marker else \
+            "is the marker of a different payment" if is_comparable and found != own else \
+            "exists, but does not say which payment it stands for, and marker_namespace names " \
+            "another namespace"
         raise _error({"type": "marker-conflict", "title": "The marker does not fit this payment",
                       "detail": f"The key {_shown(self._key)} of namespace {namespace} {what}.",
                       "do": "Find out from your own records what wrote that key, and whether this "

@@ -40,6 +40,8 @@ class Data:
     tips: int = 0
     # These markers have a digest of the libraries, so that they can tell another payment apart.
     digested: set[str] = dataclasses.field(default_factory=set)
+    # These sales have an empty marker in this namespace, where alone it counts.
+    homes: dict[str, str] = dataclasses.field(default_factory=dict)
 
 
 class Site(contextlib.ExitStack):
@@ -147,10 +149,14 @@ class Day(unittest.TestCase):
                               {"op": "add", "ns": "shop", "key": key, "by": 1}])
 
     def sell(self, name: str) -> None:
-        """Each call puts the marker into a namespace of its own choice."""
+        """Each call puts the marker into a namespace of its own choice, unless it is empty."""
         if name not in self.data.sales and self.chance.random() < 0.3:
-            self.pay_with_empty_marker(f"sold/{name}", self.across("sales"))
+            lines = self.across("sales")
+            self.pay_with_empty_marker(f"sold/{name}", lines)
             self.data.sales.add(name)
+            self.data.homes[name] = lines[0]["ns"]
+            self.assertRaises(quorate.MarkerConflict, self.ready_client().transaction, lines,
+                              marker=f"sold/{name}", marker_namespace=lines[1]["ns"])
         for fault in self.chance.choices(["answer-lost", "delayed"], k=self.chance.randrange(3)):
             client = self.ready_client()
             self.site.relay.plan([fault], "outage")
@@ -164,8 +170,9 @@ class Day(unittest.TestCase):
         self.site.relay.deliver()
 
     def send_sale(self, client: Any, name: str) -> Any:
+        home = self.data.homes.get(name) or self.chance.choice(["bank", "shop"])
         return client.transaction(self.across("sales"), marker=f"sold/{name}",
-                                  marker_namespace=self.chance.choice(["bank", "shop"]))
+                                  marker_namespace=home)
 
     def pay_with_empty_marker(self, marker: str, lines: list[dict[str, Any]]) -> None:
         """The tutorial pays so, and so did the libraries of 0.9.0."""
