@@ -56,6 +56,9 @@ class Site(contextlib.ExitStack):
             FaultyRelay(self.proxy.http_port)
         self.callback(self.relay.close)
         self.judge = self.enter_context(quorate.Quorate(self.url, timeout=LONG))
+        self.connect(node)
+
+    def connect(self, node: javascript.Node) -> None:
         self.clients = [self.enter_context(quorate.Quorate(self.relay.url, timeout=LONG)),
                         javascript.Client(node, self.relay.url, timeout=LONG)]
 
@@ -201,6 +204,8 @@ class Day(unittest.TestCase):
             with self.assertRaisesRegex(quorate.OutcomeUnknown, "history-lost"):
                 client.transaction(lines, idempotency_key=key)
             self.assertNotIn("POST", "".join(self.site.relay.requests))
+        # A client that has not seen the clock jump would make keys that already look too old.
+        self.site.connect(self.node)
 
     def rename(self) -> None:
         """The first request of a call arrives after the next call."""
