@@ -36,6 +36,14 @@ static inline bool quo_original_has_record(const struct quo_original *original)
            !quo_version_is_none(response->record.version);
 }
 
+/* [O8] Returns whether the record is the tombstone of a trimming, and not that of a delete of this
+ * one entry. Only a trimming takes its version from quo_dot_removal, which names no node. */
+static inline bool quo_original_is_trimmed(const struct quo_original *original)
+{
+    return quo_original_has_record(original) && original->response->verdict == QUO_VERDICT_ABSENT &&
+           original->response->record.version.node == 0;
+}
+
 /* Makes a write expire at the same moment as the record, if that expires at all. */
 static inline void quo_write_keep_expiry(struct quo_write *write, const struct quo_record *record)
 {

@@ -125,6 +125,15 @@ static void on_original_read(void *context, const struct quo_original *original)
         return;
     }
     struct pending_copy *pending = exchange->kept;
+    /* The libraries name no other timeline when they only ask whether there was such a post. */
+    if (pending->name_count > 0 && quo_original_is_trimmed(original)) {
+        quo_problem_set(&problem, QUO_PROBLEM_KEY_NOT_FOUND,
+                        "This entry was trimmed from timeline %s, so there is nothing to copy. To "
+                        "delete its copies too, DELETE the entry itself, and repeat this request.",
+                        QUO_QUOTE(exchange->operation.key));
+        quo_http_refuse(exchange, &problem);
+        return;
+    }
     pending->is_deleted = response->verdict == QUO_VERDICT_ABSENT;
     pending->read_us = response->elapsed_us;
     if (!charge_for_bytes(exchange, pending, response->record.value.len, &problem)) {

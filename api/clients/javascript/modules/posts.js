@@ -65,7 +65,7 @@ class PostCall {
         this.namespace = namespace;
         this.author = author;
         this.call = call;
-        // The author may only have trimmed a repeated post, so its delete must not be copied.
+        // A repeated post that the author has deleted or trimmed has nothing left to copy.
         this.isGone = false;
     }
 

@@ -92,7 +92,7 @@ class _Post:
     timeline: _Request
     author: Key
     call: _Call
-    # The author may only have trimmed a repeated post, so its delete must not be copied.
+    # A repeated post that the author has deleted or trimmed has nothing left to copy.
     is_gone: bool = False
 
     def to_author(self, method: str, rest: str, **members: Any) -> _Request:

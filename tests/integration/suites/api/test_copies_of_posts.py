@@ -67,6 +67,22 @@ class Copies(Posts):
         self.copy(path)
         self.assertEqual(self.texts(), [[], [], ["first"]])
 
+    def test_trimming_the_original_deletes_no_copy(self):
+        for query in "keep=0", "level=all":
+            with self.subTest(query):
+                path = self.post()
+                self.copy(path)
+                self.client.request("DELETE", f"/v1/timelines/social/{self.prefix}?{query}")
+                answer = self.copy(path)
+                self.assertEqual(self.texts(), 3 * [["first"]])
+                self.assertEqual(answer.slug, "key-not-found")
+                self.assertIn("DELETE the entry itself", answer.problem["detail"])
+
+                self.client.request("DELETE", path)
+                self.client.request("DELETE", f"/v1/timelines/social/{self.prefix}?{query}")
+                self.assertEqual(self.copy(path).json, {"deleted": True})
+                self.assertEqual(self.texts(), [[], [], []])
+
     def test_edits_and_deletes_replace_what_a_plain_append_has_copied(self):
         path = self.post("&ttl=1h")
         expires = self.entries(self.prefix)[0]["expires"]
