@@ -31,10 +31,10 @@ struct quo_closings {
 
 /* This is what all closings together say about one key. */
 struct quo_closed {
-    bool is_marked;       /* Its namespace has closings, so writes carry a mark. */
-    uint32_t epoch;       /* Nodes refuse a write whose mark is lower. */
-    uint64_t id;          /* It is closed under this id, or open if that is 0. */
-    uint64_t restored_ms; /* This is 0 while it is closed. */
+    bool is_marked;         /* Its namespace has closings, so writes carry a mark. */
+    uint32_t epoch;         /* Nodes refuse a write whose mark is lower. */
+    uint64_t id;            /* It is closed under this id, or open if that is 0. */
+    uint64_t restored_ms;   /* This is 0 while it is closed. */
 };
 
 static inline bool quo_closing_is_closed(const struct quo_closing *closing)
@@ -62,6 +62,10 @@ struct quo_closed quo_closings_look_up(const struct quo_closings *closings, uint
 /* [C15] Returns whether a restore may have undone an operation that was decided at this hlc. */
 bool quo_closed_may_have_undone(uint64_t restored_ms, uint64_t hlc);
 
+/* [C13] Returns the epoch at which a range was last closed that is closed now, and has names with
+ * this prefix. Returns 0 if there is none. `ns` may belong to a collection. */
+uint32_t quo_closings_find_epoch_of_prefix(const struct quo_closings *closings, uint32_t ns,
+                                           struct quo_slice prefix);
 /* Returns the widest closing of the namespace that is closed now, or NULL. */
 const struct quo_closing *quo_closings_find_closed(const struct quo_closings *closings,
                                                    uint32_t ns);
@@ -70,8 +74,8 @@ uint32_t quo_closings_find_epoch(const struct quo_closings *closings);
 bool quo_closings_equal(const struct quo_closings *a, const struct quo_closings *b);
 void quo_closings_copy(struct quo_closings *to, const struct quo_closings *from);
 
-/* [C13] The mark of a write is the epoch of the map that let it in, or 0. It follows the encoded
- * entry of a request, and only if it is not 0. */
+/* [C13] The mark of a write, or of a read of a collection, is the epoch of the map that let it in,
+ * or 0. It follows the encoded entry of a request, and only if it is not 0. */
 #define QUO_MARK_SIZE 4u
 #define QUO_MARK_UPKEEP UINT32_MAX /* The request only repairs or finishes earlier writes. */
 /* `entry` is at the start of `out`, which has room for the mark. Returns both. */

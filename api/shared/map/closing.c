@@ -90,6 +90,20 @@ bool quo_closed_may_have_undone(uint64_t restored_ms, uint64_t hlc)
     return hlc >> 16 < restored_ms && !QUO_MUTANT(UNDONE_IS_REPLAYED);
 }
 
+uint32_t quo_closings_find_epoch_of_prefix(const struct quo_closings *closings, uint32_t ns,
+                                           struct quo_slice prefix)
+{
+    uint32_t epoch = 0;
+
+    for (const struct quo_closing *at = closings->list; at < closings->list + closings->count;
+         at++) {
+        if (at->ns == quo_collection_base(ns) && quo_closing_is_closed(at) &&
+            quo_closing_covers(at, prefix, true))
+            epoch = QUO_MAX(epoch, at->epoch);
+    }
+    return epoch;
+}
+
 const struct quo_closing *quo_closings_find_closed(const struct quo_closings *closings, uint32_t ns)
 {
     const struct quo_closing *ret = NULL;

@@ -148,6 +148,9 @@ bool quo_closing_is_in_force(const struct quo_closing_change *change, const stru
         struct quo_namespace by_majority = *ns;
 
         by_majority.rs = by_majority.ws = (uint8_t)(ns->n / 2 + 1);
+        /* A deletion that finds nothing hears only from a read quorum, which may be smaller. */
+        if (quo_closing_is_closed(&change->ranges.list[i]))
+            by_majority.rs = QUO_MIN(by_majority.rs, ns->rs);
         if (quo_removal_is_unknown_to_quorum(map, &by_majority, informed))
             return false;
     }

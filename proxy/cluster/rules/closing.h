@@ -20,8 +20,8 @@ struct quo_closing_change {
 const char *quo_closing_apply_change(const struct quo_closing_change *change, uint64_t now_ms,
                                      struct quo_map *map);
 
-/* [C12] Returns whether nodes that do not know of the change are too few for any quorum of writes.
- * `informed` has a value for each node of the map. */
+/* [C12] Returns whether nodes that do not know of the change are too few for any quorum of writes,
+ * and after a closing also of reads. `informed` has a value for each node of the map. */
 bool quo_closing_is_in_force(const struct quo_closing_change *change, const struct quo_map *map,
                              const bool *informed);
 

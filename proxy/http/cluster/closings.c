@@ -85,7 +85,7 @@ static void on_map_changed(void *context, enum quo_update_result result, uint32_
         end_work(work, NULL, informed);
     } else {
         quo_problem_set(&problem, QUO_PROBLEM_OUTCOME_UNKNOWN,
-                        "The map was changed, but most replicas of some partition have not "
+                        "The map was changed, but too few replicas of some partition have "
                         "confirmed it.");
         problem.outcome = QUO_UNKNOWN;
         problem.advice = "Send the request again. quorate status says which nodes are missing.";

@@ -78,8 +78,8 @@ class Closing:
                               "that needs a token with the right operate") from None
         self.ranges, self._epoch = self.ranges + ranges, answer["epoch"]
         if names := ", ".join(answer["uninformed"]):
-            warn(f"the closing has not reached {names}. Only an eventual write through a proxy "
-                 "that is cut off too could get past it there.")
+            warn(f"the closing has not reached {names}. Only a write that waits for less than a "
+                 "quorum could get past it there, through a proxy that is cut off too.")
 
     def open(self, ranges: List[Range], is_unchanged: bool = False) -> None:
         if ranges:

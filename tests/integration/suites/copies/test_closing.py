@@ -113,7 +113,12 @@ class Requests(ClosingTest):
             lambda one: one.put("a/x", b"x", "level=eventual&sloppy=1", "cache"),
             lambda one: one.add("a/x", 1, namespace="social", headers=keyed(self.prefix)),
             lambda one: one.request("POST", "/v1/sets/social/a/x:add", b'{"elements":["e"]}'),
-            lambda one: one.request("POST", "/v1/timelines/social/a/x", b"x")]
+            lambda one: one.request("POST", "/v1/timelines/social/a/x", b"x"),
+            # These find nothing to delete, and so write nothing that a node could refuse.
+            lambda one: one.request("POST", "/v1/sets/social/a/none:remove", b'{"elements":["e"]}'),
+            lambda one: one.request("DELETE", "/v1/counters/social/a/none"),
+            lambda one: one.request("DELETE", "/v1/timelines/social/a/none"),
+            lambda one: one.request("DELETE", "/v1/kv/bank?prefix=a/none")]
         clients = [self.cluster.client(1) for _ in writes]
         for client in clients:
             client.request("GET", "/livez")
@@ -123,8 +128,8 @@ class Requests(ClosingTest):
                 self.addCleanup(self.switch, "open", *ranges)
                 answers = [pool.submit(write, client) for write, client in zip(writes, clients)]
                 self.assertFalse(wait(answers, 0.2).done)
-            for answer in answers:
-                self.assertGreaterEqual(answer.result().status, 500, answer.result())
+            self.assertEqual([answer.result() for answer in answers
+                              if answer.result().status < 500], [])
 
     def test_a_repetition_from_before_a_restore_gets_history_lost(self) -> None:
         def write_all(prefix: str, name: str) -> list[Answer]:
@@ -356,6 +361,19 @@ class Mirrors(ClosingTest):
             "restore", self.folder / "saved", "--namespace=default", "--merge", status=1))
         self.mirror("--finish", "--force")
         self.assertEqual(self.reader.put("k", b"2").status, 204)
+
+    def test_the_collections_of_a_closed_copy_can_be_read_eventually_and_backed_up(self) -> None:
+        self.client.add("c", 7, namespace="social")
+        self.client.request("POST", "/v1/sets/social/s:add", b'{"elements":["e"]}')
+        entry = self.client.request("POST", "/v1/timelines/social/t", b"x").headers["Location"]
+        self.mirror("--once", "--namespace=social")
+        for path in ("/v1/kv/default", "/v1/counters/social", "/v1/counters/social/c",
+                     "/v1/sets/social/s", "/v1/timelines/social", "/v1/timelines/social/t", entry):
+            self.assertEqual((self.reader.request("GET", path).slug,
+                              self.reader.request("GET", f"{path}?level=eventual").status),
+                             ("namespace-closed", 200), path)
+        self.copy.quorate("backup", self.folder / "saved")
+        self.cluster.quorate("verify", self.folder / "saved", "--namespace=social")
 
     def test_a_mirror_that_cannot_close_goes_on_and_closes_as_soon_as_it_can(self) -> None:
         self.access.write(OPENING)

@@ -106,6 +106,18 @@ TEST(a_majority_must_know_whatever_the_strong_quorums_are)
     EXPECT_ONLY_WITHOUT(QUO_MUTANT_CLOSED_TOO_EARLY, !quo_closing_is_in_force(&change, &map, one));
 }
 
+TEST(a_closing_leaves_no_read_quorum_behind_but_an_opening_may)
+{
+    static const bool all[] = {true, true, true}, two[] = {true, false, true};
+
+    begin_map();
+    map.namespaces[0].rs = 1;
+    map.namespaces[0].ws = 3;
+    assert_true(apply(FIRST, "restore", "", 0) && quo_closing_is_in_force(&change, &map, all));
+    assert_false(quo_closing_is_in_force(&change, &map, two));
+    assert_true(apply(FIRST, "", "", 0) && quo_closing_is_in_force(&change, &map, two));
+}
+
 TEST(a_copy_of_an_older_map_opens_nothing)
 {
     char why[256];
