@@ -32,6 +32,7 @@ struct quo_closings {
 /* This is what all closings together say about one key. */
 struct quo_closed {
     bool is_marked;         /* Its namespace has closings, so writes carry a mark. */
+    bool is_being_restored; /* It is closed, and not by a mirror. */
     uint32_t epoch;         /* Nodes refuse a write whose mark is lower. */
     uint64_t id;            /* It is closed under this id, or open if that is 0. */
     uint64_t restored_ms;   /* This is 0 while it is closed. */
@@ -61,6 +62,13 @@ struct quo_closed quo_closings_look_up(const struct quo_closings *closings, uint
                                        struct quo_slice key);
 /* [C15] Returns whether a restore may have undone an operation that was decided at this hlc. */
 bool quo_closed_may_have_undone(uint64_t restored_ms, uint64_t hlc);
+
+/* [Q9] A slot remembers this in place of the digest of an addition that was deferred before a
+ * restore, and folded after it. */
+static inline uint64_t quo_closed_undone_digest(uint64_t digest)
+{
+    return ~digest;
+}
 
 /* [C13] Returns the epoch at which a range was last closed that is closed now, and has names with
  * this prefix. Returns 0 if there is none. `ns` may belong to a collection. */

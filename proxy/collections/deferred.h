@@ -16,6 +16,15 @@ bool quo_service_try_defer_addition(struct quo_service *service, const struct qu
                                     const struct quo_response *first, quo_answer_fn *answer,
                                     void *context, struct quo_job **ret_job);
 
+/* [Q9] Returns whether the request is an addition that may repeat a deferred one from before a
+ * restore. If so, the caller passes it to quo_service_check_and_add. `map` is the service's. */
+bool quo_request_is_addition_to_check(const struct quo_service *service, const struct quo_map *map,
+                                      const struct quo_request *request);
+/* Starts a job that also defers the addition if need be. The contract is quo_service_submit's. */
+enum quo_status quo_service_check_and_add(struct quo_service *service,
+                                          const struct quo_request *request, quo_answer_fn *answer,
+                                          void *context, struct quo_job **ret_job);
+
 quo_fold_fn quo_service_fold_deferred_addition;
 
 #endif

@@ -20,6 +20,7 @@ struct quo_sum_request {
 struct quo_sought {
     bool is_deferred; /* It has an addition or a void, with `digest`. */
     uint64_t digest;
+    uint64_t deferred_hlc;       /* That record was written at this time. */
     uint32_t neighbours;         /* such records whose operation ids begin with the same byte */
     struct quo_ring_entry entry; /* from a slot or a note; `at` is none if neither has it */
     struct quo_slot slot;        /* the owner's, without its ring */

@@ -26,6 +26,7 @@ struct quo_replica_addition {
     enum { QUO_NOTE_UNSOUGHT, QUO_NOTE_ABSENT, QUO_NOTE_SAME, QUO_NOTE_OTHER } note;
     struct quo_version noted;
     uint64_t note_hlc;    /* The noted addition was made then. */
+    uint64_t note_digest; /* It has this digest. */
     uint64_t restored_ms; /* [C15] A restore may have undone earlier additions. */
     /* Nothing is added: the slot is shown, without the keys up to `noted`, if that is not none. */
     bool is_upkeep;

@@ -79,6 +79,7 @@ struct quo_closed quo_closings_look_up(const struct quo_closings *closings, uint
             continue;
         ret.epoch = QUO_MAX(ret.epoch, closing->epoch);
         ret.id = quo_closing_is_closed(closing) ? closing->id : ret.id;
+        ret.is_being_restored |= quo_closing_is_closed(closing) && !quo_closing_is_mirror(closing);
         ret.restored_ms = QUO_MAX(ret.restored_ms, closing->restored_ms);
     }
     ret.restored_ms = ret.id != 0 ? 0 : ret.restored_ms;

@@ -279,6 +279,38 @@ class Restores(ClosingTest):
                          ["history-lost", None, "precondition-failed"])
         self.assertEqual(int(self.read_bank()[ACCOUNTS[1]]), before + 500)
 
+    def test_an_undone_addition_that_was_deferred_gets_history_lost(self) -> None:
+        """The restore adds a difference to one counter, and deletes the other."""
+        def add_all(name: str) -> set[Any]:
+            return {self.client.add(counter, 1, "timeout=5s", namespace="social",
+                                    headers=keyed(f"{name}-{number}")).slug
+                    for counter in ("kept", "gone") for number in range(20)}
+
+        def read_sums() -> list[Any]:
+            answers = [self.client.request("GET", f"/v1/counters/social/{counter}")
+                       for counter in ("kept", "gone")]
+            return [None if answer.status == 404 else answer.json["value"] for answer in answers]
+
+        self.client.add("kept", 7, "level=all", namespace="social")
+        self.cluster.quorate("backup", self.folder / "noon", "--namespace=social")
+        node = self.cluster.nodes[2]
+        node.kill()
+        try:
+            self.assertEqual(add_all("undone"), {None})
+            self.cluster.quorate("restore", self.folder / "noon", "--replace", "--yes")
+            self.assertEqual((add_all("undone"), read_sums()), ({"history-lost"}, [7, None]))
+        finally:
+            node.start()
+            self.cluster.wait_for_links()
+        self.assertEqual((add_all("undone"), read_sums()), ({"history-lost"}, [7, None]))
+        self.assertEqual((add_all("new"), add_all("new"), read_sums()), ({None}, {None}, [27, 20]))
+        lines = self.client.request("POST", "/v1/batch", "\n".join(
+            json.dumps({"op": "add", "ns": "social", "key": "kept", "by": 1,
+                        "idempotency-key": f"line-{number}"}) for number in range(1000)).encode(),
+            NDJSON).body.splitlines()
+        self.assertEqual(({json.loads(line)["status"] // 100 for line in lines[:1000]},
+                          read_sums()), ({2}, [1027, 20]))
+
     def test_a_half_restored_namespace_is_named_left_out_and_opened(self) -> None:
         words, chains = self.back_up(), self.folder / "chains"
         self.assertEqual(pay(self.client, self.prefix).status, 200)
