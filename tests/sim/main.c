@@ -170,12 +170,15 @@ static enum quo_kind parse_kind(struct argp_state *state, const char *name)
         return SIM_KIND_EVERYTHING;
     if (strcmp(name, "incidents") == 0)
         return SIM_KIND_INCIDENTS;
+    if (strcmp(name, "closings") == 0)
+        return SIM_KIND_CLOSINGS;
     if (strcmp(name, "repeats") == 0)
         return SIM_KIND_REPEATS;
     if (strcmp(name, "each") != 0 && !quo_kind_parse(quo_slice_of(name), &kind))
         argp_error(
             state,
-            "--kind wants lww, cas, mixed, crdt, each, shops, everything, repeats or incidents");
+            "--kind wants lww, cas, mixed, crdt, each, shops, everything, repeats, incidents "
+            "or closings");
     return kind;
 }
 
@@ -260,7 +263,7 @@ static const struct argp_option known[] = {
     {"kind", KEY_KIND, "KIND", 0,
      "lww, cas, mixed or crdt; each (the default): the seed says which; shops: several features on "
      "the same keys; everything: all of them; repeats: writes that are sent again, up to days "
-     "later; incidents: nodes are lost during plans",
+     "later; incidents: nodes are lost during plans; closings: a restore closes keys",
      0},
     {"mutant", KEY_MUTANT, "NAME", 0, "switch one rule off", 0},
     {"unsafe", KEY_UNSAFE, "WHAT", 0,

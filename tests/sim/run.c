@@ -248,7 +248,7 @@ void sim_begin(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     reset(sim, seed, swarm);
     sim_maps_make(sim);
     sim->map_in_force = 1;
-    sim->shares_maps = swarm->move || swarm->reuses_name || swarm->features != 0;
+    sim->shares_maps = swarm->move || swarm->reuses_name || swarm->features != 0 || swarm->closes;
     sim->pace = choose_pace(sim);
     sim->is_oracle_off = false;
     sim->mover_changes = sim->paced_us = sim->paced_at = 0;
@@ -307,8 +307,8 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
     struct sim_swarm swarm = sim_swarm_draw(seed, kind);
     sim->kind = kind;
     sim_begin(sim, seed, &swarm);
-    if (kind == SIM_KIND_INCIDENTS) {
-        sim_incidents_play(sim);
+    if (kind == SIM_KIND_INCIDENTS || swarm.closes) {
+        (swarm.closes ? sim_closings_play : sim_incidents_play)(sim);
         sim_end(sim);
         return;
     }
