@@ -55,6 +55,51 @@ TEST(a_write_needs_the_id_of_the_present_closing)
     EXPECT_ONLY_WITHOUT(QUO_MUTANT_CLOSED_IS_MARKED, only_the_closer_writes());
 }
 
+struct traffic {
+    size_t frames, bytes;
+};
+
+/* Counts what a write and a read of the key "b" send and receive, while "a" is closed in the
+ * namespace with this id. Nothing is closed if that is 0. */
+static struct traffic count_traffic_beside_closing(uint32_t ns)
+{
+    struct traffic ret = {0};
+
+    init_batch_world(1, 1);
+    if (ns != 0) {
+        close_under(FIRST);
+        w.map.closings.list[0].ns = ns;
+    } else {
+        w.map.epoch++;
+    }
+    for (int i = 0; i < 2; i++) {
+        const struct quo_request asked =
+            request_of(0, i == 0 ? QUO_REQUEST_PUT : QUO_REQUEST_GET, "b");
+
+        world_submit(&w, 0, &asked, &single);
+        for (world_end_turn(&w); w.count > 0; world_end_turn(&w)) {
+            ret.frames++;
+            ret.bytes += w.frames[0].len;
+            world_deliver(&w, 0);
+        }
+        assert_int_equal(single.response.verdict, i == 0 ? QUO_VERDICT_WRITTEN : QUO_VERDICT_FOUND);
+    }
+    world_free(&w);
+    return ret;
+}
+
+TEST(a_closing_adds_nothing_to_the_frames_of_other_namespaces)
+{
+    const struct traffic plain = count_traffic_beside_closing(0);
+    const struct traffic other = count_traffic_beside_closing(2);
+    const struct traffic same = count_traffic_beside_closing(1);
+
+    assert_int_equal(other.frames, plain.frames);
+    assert_int_equal(other.bytes, plain.bytes);
+    assert_int_equal(same.frames, plain.frames);
+    assert_in_range(same.bytes, plain.bytes, plain.bytes + plain.frames * QUO_MARK_SIZE);
+}
+
 TEST(writes_that_were_let_in_before_a_closing_stay_out_after_it)
 {
     struct kept_answer late[3];
