@@ -131,7 +131,7 @@ if __name__ == "__main__":
         lag = int(time.time()) - BEGINNING - (0 if IS_MAKING else SECONDS_LATER)
         os.execve(sys.executable, [sys.executable, "-B", *sys.argv],
                   {**os.environ, **FAKETIME, "FAKETIME": f"{-lag}",
-                   "PYTHONPATH": str(ROOT / "tests/support/with_faketime")})
+                   "PYTHONPATH": f"{ROOT}/tests/support/with_faketime:{ROOT}/tests/integration"})
     if IS_MAKING:
         unittest.main(argv=[sys.argv[0], "WithoutLedger.make", "WithoutEvidence.make"])
     else:
