@@ -16,7 +16,7 @@ OTHER_PAGES = {"by-hand", "containers-by-hand", "joining", "destination", "recov
                "monitoring", "verify"}
 # These files type the blocks of all other pages.
 TYPISTS = ("manual/operating.py", "hosts/sites.py", "suites/install/test_manual.py",
-           "suites/install/test_manual_archive.py")
+           "suites/install/test_manual_archive.py", "suites/install/test_upgrade_packages.py")
 # A machine made of namespaces has no disks, no keys for gpg, and no sources.
 NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
 

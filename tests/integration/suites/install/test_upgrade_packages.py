@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration night
-"""Three machines are set up with the packages of the last release, and upgraded to these as
-deploy/docs/by-hand.md says, while a client on each of them writes."""
+"""Three machines are set up with the packages of the oldest release that runs beside this one, and
+upgraded as the manual says, while clients go on."""
 import itertools
 import pathlib
 import unittest
@@ -10,10 +10,10 @@ import releases
 from cluster import BIN, ROOT, wait_until
 from hosts.packages import make_packages
 from hosts.sites import PAGE, Site
-from manual.pages import commands_of
-from releases import LAST, call
+from manual.pages import block, commands_of, inline
+from releases import OLDEST_PEER, call
 
-NO_HISTORY = releases.why_impossible(LAST)
+NO_HISTORY = releases.why_impossible(OLDEST_PEER)
 URL = "http://127.0.0.1:8080/v1/kv/default"
 # A line for each write: its key, and the status; 000 if no proxy answered.
 WRITER = f"""systemd-run --unit writer sh -c 'n=0; while n=$$((n + 1)); do
@@ -21,14 +21,63 @@ WRITER = f"""systemd-run --unit writer sh -c 'n=0; while n=$$((n + 1)); do
     curl -s -o /dev/null -X PUT -d $$key -w "$$key %{{http_code}}\\n" {URL}/$$key?timeout=30s
     sleep 0.1
 done >/root/written'"""
+MACHINES, APPLICATIONS = [0, 1, 2], 3
+# Each of these prints a line for every round, and checks its data once the file `stop` exists.
+BANK = """import itertools, os, threading, time
+from bank import Bank, Quorate
+bank = Bank(Quorate(os.environ["URLS"].split(), token=os.environ["TOKEN"] or None))
+delivered = set()
+threading.Thread(target=bank.work, args=[lambda one, _: delivered.add(one["payment"])],
+                 daemon=True).start()
+bank.open("vault"), bank.open("ada")
+for number in itertools.count(1):
+    assert bank.pay(str(number), "vault", "ada", 1) == -number
+    assert bank.latest("ada", 1) == [(str(number), 1)]
+    assert number % 10 or bank.audit() == []
+    print(number, flush=True)
+    if os.path.exists("stop"):
+        break
+    time.sleep(0.2)
+while len(delivered) < number:
+    time.sleep(0.2)
+print("done")
+"""
+FEED = """import assert from 'node:assert';
+import { existsSync } from 'node:fs';
+import { Quorate } from './api/clients/javascript/quorate.js';
+import { Feed } from './api/examples/feed/feed.mjs';
+const options = { token: process.env.TOKEN || undefined, timeout: 60000 };
+const q = new Quorate(process.env.URLS.split(' '), options), feed = new Feed(q, 'social'), ids = [];
+await feed.follow('grace', 'ada');
+while (!existsSync('stop')) {
+    ids.unshift(await feed.post('ada', 'hello'));
+    await feed.like(ids[0]);
+    await feed.home('grace');
+    console.log(ids.length);
+    await new Promise((resolve) => setTimeout(resolve, 200));
+}
+const home = await feed.home('grace', { limit: 100000 });
+assert.deepEqual(home.map(({ id }) => id), ids);
+for (const id of ids)
+    assert.equal((await q.getCounters('social', [`likes/${id}`], { level: 'all' }))[0], 1);
+console.log('done');
+"""
 
 
 @unittest.skipIf(NO_HISTORY, NO_HISTORY)
-class Upgrade(Site):
+class TwoReleases(Site):
     def make_releases(self, release: pathlib.Path) -> None:
-        old = releases.build(LAST)
+        old = releases.build(OLDEST_PEER)
         make_packages(old / "sources", old, self.first_release)
         make_packages(ROOT, BIN, self.next_release)
+
+    def lay_next_release(self) -> None:
+        self.machines.at_once(range(self.count), lambda number: self.type(number, "rm *.deb"))
+        self.lay_packages(self.next_release)
+
+
+class Upgrade(TwoReleases):
+    """This cluster is that of by-hand.md, with a client on each machine."""
 
     def written(self, number):
         """[key, status] of each."""
@@ -43,8 +92,7 @@ class Upgrade(Site):
         """Returns the manual's command for the upgrade, whose packages are laid out."""
         self.lay_packages(self.first_release)
         next(step for step in self.follow_page() if step[0].startswith("5."))
-        self.machines.at_once([0, 1, 2], lambda number: self.type(number, "rm quorate-*.deb"))
-        self.lay_packages(self.next_release)
+        self.lay_next_release()
         upgrade, = (command for heading, _, command in commands_of(PAGE.read_text())
                     if heading.endswith("Upgrade"))
         return upgrade
@@ -73,6 +121,114 @@ class Upgrade(Site):
         found = self.type(0, f"curl -w '\\n' '{URL}/{{{','.join(keys)}}}?level=all'")
         self.assertEqual(found.split(), keys)
         print(f"node-{number + 1}: {len(keys)} of {len(written)} writes succeeded")
+
+
+class WithApplications(TwoReleases):
+    """These follow the list in upgrade.md, while the old release's bank and feed run on its
+    libraries, on a fourth machine."""
+
+    variables = ""
+
+    def on_each(self, command: str) -> None:
+        self.machines.at_once(MACHINES, lambda number: self.type(number, command))
+
+    def start_applications(self, url: str, token: str = "") -> None:
+        urls = " ".join(url.format(self.machines[number].address) for number in MACHINES)
+        self.variables = (f"export URLS='{urls}' TOKEN={token} PYTHONPATH=api/examples/bank "
+                          "SSL_CERT_FILE=authority.pem NODE_EXTRA_CA_CERTS=authority.pem")
+        for name, text in ("pay.py", BANK), ("post.mjs", FEED):
+            self.machines[APPLICATIONS].write(f"root/{name}", text)
+        self.type(APPLICATIONS, f"""apt install ./quorate-[0-9]*.deb ./python3-quorate*.deb
+            cp -r /usr/share/doc/quorate/api .; touch authority.pem; {self.variables}
+            (python3 pay.py || echo failed) >bank.log 2>&1 &
+            (node post.mjs || echo failed) >feed.log 2>&1 &""")
+        self.await_rounds()
+        self.lay_next_release()
+
+    def read_log(self, name: str) -> list[str]:
+        text = (self.machines[APPLICATIONS].root / f"root/{name}.log").read_text()
+        self.assertNotIn("\nfailed\n", f"\n{text}")
+        return [line for line in text.splitlines() if line.isdigit() or line == "done"]
+
+    def await_rounds(self) -> None:
+        for name in "bank", "feed":
+            goal = len(self.read_log(name)) + 5
+            wait_until(lambda: len(self.read_log(name)) >= goal, 60, f"the {name} goes on")
+
+    def upgrade(self) -> None:
+        self.type(0, "quorate backup before")
+        for number in MACHINES:
+            self.type(number, inline("upgrade", "apt install"))
+            self.type(number, inline("upgrade", "quorate status --may-stop"))
+            self.await_rounds()
+        build = call(BIN / "quorate-node", "--version").split()[-1]
+        self.assertEqual(self.type(0, "quorate status --wait 60").count(build), 6)
+        self.use_new_features()
+        self.type(APPLICATIONS, "touch stop")
+        for name in "bank", "feed":
+            wait_until(lambda: "done" in self.read_log(name), 60, f"the {name} finds its data")
+            print(f"The {name} made {self.read_log(name)[-2]} rounds, and no call failed.")
+        self.upgrade_library()
+
+    def use_new_features(self) -> None:
+        self.type(0, """quorate namespace add ledger --kind cas --group-depth 2
+            quorate backup after
+            quorate restore after --namespace bank --into ledger
+            quorate get ledger/account/ada
+            quorate put default/colour red
+            quorate restore before --namespace default --replace --yes""")
+        self.assertEqual(self.type(1, "quorate get default/colour"), "blue")
+        self.await_rounds()
+
+    def upgrade_library(self) -> None:
+        """The old bank runs on the new library, and pays nothing again."""
+        paid = self.read_log("bank")[-2]
+        printed = self.type(APPLICATIONS, f"""apt install ./quorate-[0-9]*.deb ./python3-*.deb
+            {self.variables}; python3 -c 'import os, bank, quorate
+assert quorate.MarkerConflict
+b = bank.Bank(bank.Quorate(os.environ["URLS"].split(), token=os.environ["TOKEN"] or None))
+print("vault", b.pay("1", "vault", "ada", 1), b.audit())'""")
+        self.assertIn(f"vault -{paid} []", printed)
+        for number in 0, APPLICATIONS:
+            self.type(number, "test ! -e /usr/lib/quorate/operator")
+
+    def add_data(self) -> None:
+        self.type(0, """quorate status --wait 100
+            quorate namespace add bank --kind cas
+            quorate namespace add social --kind crdt
+            quorate put default/colour blue""")
+
+    def test_a_cluster_that_join_made(self) -> None:
+        self.lay_packages(self.first_release)
+        self.on_each("apt install ./quorate-*.deb")
+        self.type(0, """quorate new cluster.secret 10.0.0.1 10.0.0.2 10.0.0.3
+            for host in 2 3; do scp cluster.secret root@10.0.0.$host:/root/; done
+            scp cluster-authority.pem root@10.0.0.4:/root/authority.pem""")
+        for number in MACHINES:
+            self.type(number, "quorate join <cluster.secret")
+        self.add_data()
+        self.start_applications("https://{}:7443", self.type(
+            0, "quorate token add shop --write bank --write social 2>/dev/null").strip())
+        self.upgrade()
+        self.type(0, "systemctl start quorate-backup quorate-renew; quorate join <cluster.secret")
+
+    def test_an_open_cluster(self) -> None:
+        self.lay_packages(self.first_release)
+        next(step for step in self.follow_page() if step[0].startswith("3."))
+        self.type(0, "for host in 1 2 3; do scp map.json root@10.0.0.$host:/etc/quorate/; done")
+        self.on_each("""sed -i 's/127.0.0.1/0.0.0.0/' /etc/quorate/proxy.conf
+            echo "name = \\"$(hostname -s)\\";" >>/etc/quorate/proxy.conf
+            systemctl start quorate-node quorate-proxy""")
+        self.add_data()
+        self.start_applications("http://{}:8080")
+        look = "systemctl show -p MainPID quorate-{node,proxy}; quorate-node --version"
+        before = self.type(0, look)
+        self.assertIn("was not upgraded", self.type(0, inline("upgrade", "apt install"), True))
+        self.assertEqual(self.type(0, look), before)
+        for event, step in (("cluster.open", block("upgrade", "grep -L")),
+                            ("access.open", block("upgrade", "grep -q"))):
+            self.on_each(f"journalctl -u quorate-proxy | grep {event}\n{step}")
+        self.upgrade()
 
 
 if __name__ == "__main__":
