@@ -20,6 +20,7 @@ from manual.pages import block
 from own_network import LOOPBACK, in_own_network
 from security.certificates import Certificates
 
+LAST_OPEN = "0.9.0"  # This is the last release whose ports could be open without a setting.
 PUBLIC = "192.0.2.1"
 NETWORK = LOOPBACK + f"""ip address add {PUBLIC}/32 dev lo
 printf '127.0.0.1 localhost\\n127.0.1.1 near\\n{PUBLIC} far\\n' >"$folder/hosts"
@@ -74,7 +75,7 @@ def run(*words: Any, **variables: str) -> subprocess.CompletedProcess[str]:
 
 def preinst(etc: pathlib.Path) -> subprocess.CompletedProcess[str]:
     root = etc.parent.parent
-    return run("sh", ROOT / "deploy/debian/service.preinst", "upgrade", releases.LAST,
+    return run("sh", ROOT / "deploy/debian/service.preinst", "upgrade", LAST_OPEN,
                DPKG_ROOT=str(root), PATH=f"{root}/usr/bin:{os.environ['PATH']}")
 
 
@@ -134,7 +135,7 @@ class Decisions(unittest.TestCase):
             self.assertEqual(preinst(self.etc).returncode, 0, name)
 
 
-@in_own_network(NETWORK, before=lambda: releases.build(releases.LAST))
+@in_own_network(NETWORK, before=lambda: releases.build(LAST_OPEN))
 class Upgrades(InForeground):
     programs = BIN
 
@@ -146,7 +147,7 @@ class Upgrades(InForeground):
                 *line.split()]
 
     def test_an_open_cluster_that_follows_the_step(self) -> None:
-        cluster = Cluster(proxies=2, programs=releases.build(releases.LAST),
+        cluster = Cluster(proxies=2, programs=releases.build(LAST_OPEN),
                           proxy_settings="loops = 1; stop_delay = 0;")
         cluster.write_map(
             partitions=16,
@@ -190,7 +191,7 @@ class Upgrades(InForeground):
         def as_shop(number: int) -> str:
             return f"-H @shop.header --url http://127.0.0.{number}:7000"
 
-        self.programs = releases.build(releases.LAST)
+        self.programs = releases.build(LAST_OPEN)
         self.quorate("new a.secret 192.0.2.1 192.0.2.2 192.0.2.3")
         machines = {number: start(number) for number in (1, 2, 3)}
         for number in machines:

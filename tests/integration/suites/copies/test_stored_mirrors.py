@@ -21,7 +21,7 @@ from typing import Any
 from cluster import FAKETIME, ROOT, Cluster
 from operations.backups import url_of
 from operations.mirrors import MirrorTest
-from releases import LAST, build, copy_command
+from releases import OLDEST_PEER, build, copy_command
 from stores.stored_data import BEGINNING, find_archive, pack, unpack_as_original
 
 IS_MAKING = sys.argv[1:2] == ["--make"]
@@ -44,7 +44,7 @@ class StoredMirror(MirrorTest):
 
     def cluster(self, **options: Any) -> Any:
         if IS_MAKING:
-            return super().cluster(programs=build(LAST), **options)
+            return super().cluster(programs=build(OLDEST_PEER), **options)
         cluster = Cluster(**options)
         unpack_as_original(self.stored / self.roles.pop(0), cluster)
         return self.enterContext(cluster)

@@ -18,7 +18,7 @@ import uuid
 
 from client import target
 from cluster import BIN, PATIENCE, ROOT, Cluster, Threads, nightly, wait_until
-from releases import LAST, OLDEST_PEER, VERSIONS, build, load_for_versions, since
+from releases import OLDEST_PEER, VERSIONS, build, load_for_versions, since
 from stores.stored_data import is_kept, read, write
 
 CUSTOMERS = 4
@@ -182,7 +182,7 @@ class Customer:
 
 
 class Upgrade(unittest.TestCase):
-    version = LAST
+    version = OLDEST_PEER
 
     def setUp(self):
         self.cluster = Cluster(proxies=2, programs=build(self.version))
@@ -421,7 +421,7 @@ class Upgrade(unittest.TestCase):
 class Package(unittest.TestCase):
     """test_upgrade_packages.py has dpkg run the same script, on machines with systemd."""
 
-    version = LAST
+    version = OLDEST_PEER
 
     def test_it_replaces_a_release_that_is_too_old_only_while_that_is_stopped(self):
         systemctl = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "systemctl")
@@ -438,7 +438,9 @@ class Package(unittest.TestCase):
 
 
 def load_tests(loader, *_):
-    return load_for_versions(loader, {Upgrade: since(OLDEST_PEER), Package: VERSIONS[-2:]})
+    # The first change after a release drops the one before, so any later peer is this very code.
+    too_old = VERSIONS[VERSIONS.index(OLDEST_PEER) - 1]
+    return load_for_versions(loader, {Upgrade: [OLDEST_PEER], Package: [too_old, OLDEST_PEER]})
 
 
 if __name__ == "__main__":

@@ -416,7 +416,7 @@ class Locks(unittest.TestCase):
 
     def starters(self, key: str, ttl: float, rounds: int) -> list[Callable[[], Any]]:
         """Returns a function for each kind of worker, which starts one more."""
-        last = releases.copy_libraries(releases.LAST, self.cluster.folder)
+        last = releases.copy_libraries(releases.OLDEST_PEER, self.cluster.folder)
         seeds, log = chance.drawn(key), self.enterContext((self.cluster.folder / key).open("a"))
 
         def start(program: list[Any], library: Any, manner: str) -> Any:
