@@ -7,7 +7,8 @@ import unittest
 from typing import Any
 
 from cluster import FAKETIME, Cluster, wait_until
-from stores.stored_data import find_archive, pack, unpack_as_original, write
+from stores.stored_data import (AS_RESTORE, KEYED, close, find_archive, find_depth, pack, save_map,
+                                succeeds, unpack_as_original, write)
 
 PATIENT = {"Content-Type": "application/x-ndjson", "Idempotency-Key": '"patient"'}
 HOUR, DAY = 3600, 86400
@@ -217,6 +218,33 @@ class DeferredAdditions(PowerCut):
         wait_until(lambda: not any(map(self.is_deferring, self.cluster.nodes)), 30,
                    "all are folded")
         self.add_all()
+
+
+class HalfRestored(PowerCut):
+    """A restore has closed a namespace with key groups, and has put back one of two keys."""
+
+    name, namespace = "restore", "ledger"
+    keys = "account/ada/cash", "account/ada/savings"
+
+    def work(self) -> None:
+        self.cluster.quorate("namespace", "add", "ledger", "--kind=cas", "--group-depth=2")
+        for key in self.keys:
+            succeeds(self.client.add(key, 5, "level=all", headers=KEYED))
+        close(self.client, "ledger")
+        succeeds(self.client.put(self.keys[0], b"1", "level=all", headers=AS_RESTORE))
+        save_map(self.cluster, self.client)
+
+    def test_it_stays_closed_until_it_is_opened_and_replays_no_undone_write(self) -> None:
+        self.restart()
+        statement = "/v1/kv/ledger?prefix=account/ada/&order=key&values=1"
+        self.assertEqual(find_depth(self.client, "ledger"), 2)
+        for answer in self.client.request("GET", statement), self.client.add(self.keys[0], 1):
+            self.assertEqual(answer.slug, "namespace-closed", answer)
+        self.cluster.quorate("namespace", "open", "ledger")
+        self.assertEqual(self.client.add(self.keys[0], 5, "level=all", headers=KEYED).slug,
+                         "history-lost")
+        self.assertEqual([one["value"] for one in self.client.request("GET", statement)
+                          .json["keys"]], ["1", 5])
 
 
 class UnindexedDeletes(PowerCut):

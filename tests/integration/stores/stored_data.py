@@ -6,6 +6,8 @@ import subprocess
 import tarfile
 import time
 import unittest
+import urllib.parse
+from typing import Any
 
 from client import new_key, target
 from cluster import BIN, FAKETIME, TIMEOUT_MS, Cluster, wait_until
@@ -16,6 +18,8 @@ NODES = 3
 BEGINNING = 1717243200  # 2024-06-01 12:00 UTC
 JSON = {"Content-Type": "application/json"}
 KEYED = {"Idempotency-Key": '"once"'}
+CLOSING = "0123456789abcdef"
+AS_RESTORE = {"Quorate-Closing": CLOSING}
 
 
 def values():
@@ -100,6 +104,24 @@ def is_kept(path, found, stored):
     stored but computed, and a new one only makes a cache fetch the page again."""
     status, etag, body = stored
     return holds(found, [status, None if path.startswith("/v1/sets/") else etag, body])
+
+
+def close(client: Any, namespace: str) -> None:
+    """Closes the namespace as a restore does, and returns once the proxy knows."""
+    body = json.dumps({"command": "restore", "after": 0, "ranges": [{"namespace": namespace}]})
+    epoch = succeeds(client.request("POST", f"/v1/cluster/closings/{CLOSING}:close", body,
+                                    JSON)).json["epoch"]
+    wait_until(lambda: client.request("GET", "/v1/cluster/map").json["epoch"] >= epoch, 20,
+               "the proxy knows of the closing")
+
+
+def save_map(cluster: Any, client: Any) -> None:
+    (cluster.folder / "map.json").write_bytes(client.request("GET", "/v1/cluster/map").body)
+
+
+def find_depth(client: Any, namespace: str) -> int:
+    return next(int(one.get("group_depth", 0)) for one in client.request(
+        "GET", "/v1/namespaces").json["namespaces"] if one["name"] == namespace)
 
 
 def cluster_in_the_past(programs, nodes=NODES):
@@ -279,7 +301,7 @@ class Deletions(Basics):
         succeeds(client.request("POST", "/v1/batch?atomic=1", "\n".join(lines),
                                 {"Content-Type": "application/x-ndjson", **new_key()}))
         cluster.quorate("backup", cluster.folder / "increment", "--since", cluster.folder / "base")
-        (cluster.folder / "map.json").write_bytes(client.request("GET", "/v1/cluster/map").body)
+        save_map(cluster, client)
         return ["base", "increment"]
 
 
@@ -309,4 +331,44 @@ class Growth(Deletions):
         wait_until(lambda: all(map(has_folded, self.cluster.nodes)), 60, "additions are folded")
         self.assertEqual(client.counter("late", "level=all", "social").json,
                          {"value": self.late_additions})
+        super().go_on(client)
+
+
+class Groups(Growth):
+    """After 0.9.0, they also have a namespace with key groups, and one that a restore has left
+    closed. A key is found only if today's programs place its group where that release did."""
+
+    entries = [f"entry/{name}/{number}" for name in ("ada", "adam", "bob") for number in range(4)]
+    keys = [*entries, "entry/ada", "entry//0", "settings"]
+    more_targets = [*Growth.more_targets, *(target("ledger", key, "level=all") for key in keys),
+                    *(f"/v1/kv/ledger?level=all&order=key&values=1&prefix={prefix}"
+                      for prefix in ("entry/ada/", "entry/bob/", "entry/"))]
+
+    @staticmethod
+    def write_more(cluster: Any, client: Any) -> Any:
+        cluster.quorate("namespace", "add", "ledger", "--kind=cas", "--group-depth=2")
+        for key in Groups.keys:
+            succeeds(client.put(key, key.encode(), "level=all", "ledger"))
+        more_files = Growth.write_more(cluster, client)
+        # This comes after the backups, which would leave a closed namespace out.
+        cluster.quorate("namespace", "add", "closed", "--kind=cas")
+        succeeds(client.put("before", b"before", "level=all", "closed"))
+        close(client, "closed")
+        succeeds(client.put("restored", b"restored", "level=all", "closed", headers=AS_RESTORE))
+        save_map(cluster, client)
+        return more_files
+
+    def go_on(self, client: Any) -> None:
+        self.assertEqual(find_depth(client, "ledger"), 2)
+        succeeds(client.put("entry/ada/4", b"new", "level=all", "ledger"))
+        page = client.request("GET", "/v1/kv/ledger?level=strong&order=key&prefix=entry/ada/").json
+        self.assertEqual([urllib.parse.unquote(one["key"]) for one in page["keys"]],
+                         [f"entry/ada/{number}" for number in range(5)])
+
+        for answer in client.get("before", "", "closed"), client.put("new", b"x", "", "closed"):
+            self.assertEqual(answer.slug, "namespace-closed", answer)
+        self.cluster.quorate("namespace", "open", "closed")
+        for key in "before", "restored":
+            self.assertEqual(client.get(key, "level=all", "closed").body, key.encode())
+        succeeds(client.put("new", b"x", "level=all", "closed"))
         super().go_on(client)

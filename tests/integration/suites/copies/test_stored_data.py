@@ -21,12 +21,12 @@ import tempfile
 import unittest
 
 from cluster import BIN, Cluster, wait_until
-from releases import LAST, VERSIONS, load_for_versions, since
+from releases import LAST, VERSIONS, after, load_for_versions, since
 from security.access import TOKENS, bearer, identity
 from security.guarded import ADMIN, ADMIN_IDENTITY
 from stores.hidden_writes import KEY, VALUE, hide_a_write
-from stores.stored_data import (Basics, Deletions, Growth, cluster_in_the_past, find_archive, holds,
-                                pack, read, succeeds)
+from stores.stored_data import (Basics, Deletions, Groups, Growth, cluster_in_the_past,
+                                find_archive, find_depth, holds, pack, read, succeeds)
 
 AS_ADMIN = "-H", f"Authorization: Bearer {ADMIN}"
 
@@ -105,8 +105,12 @@ class Backup(unittest.TestCase):
         with Cluster(nodes=1) as cluster:
             for name in "shop", "grown":
                 cluster.quorate("namespace", "add", name, "--kind=cas")
-            cluster.quorate("restore", folder / "increment")
-            found = read(cluster.client(), Growth.more_targets)
+            if choose_recipe(self.version) is Groups:
+                cluster.quorate("restore", folder / "increment", "--settings")
+                self.assertEqual(find_depth(cluster.client(), "ledger"), 2)
+            else:
+                cluster.quorate("restore", folder / "increment")
+            found = read(cluster.client(), choose_recipe(self.version).more_targets)
         for path, (status, _, body) in json.loads((folder / "answers.json").read_text()).items():
             # Restored keys have new ETags, in listings too.
             if isinstance(body, dict) and "keys" in body:
@@ -118,6 +122,8 @@ class Backup(unittest.TestCase):
 
 def choose_recipe(version):
     """Returns the class that makes and checks all that this release can store."""
+    if version in after("0.9.0"):
+        return Groups
     if version in since("0.3.0"):
         return Growth
     return Deletions if version in since("0.2.0") else Basics

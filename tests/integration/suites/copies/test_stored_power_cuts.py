@@ -10,8 +10,9 @@ import sys
 import unittest
 from typing import Any
 
-from releases import build, load_for_versions, since
-from stores.power_cuts import DeferredAdditions, LateRepeats, PowerCut, Release, UnindexedDeletes
+from releases import after, build, load_for_versions, since
+from stores.power_cuts import (DeferredAdditions, HalfRestored, LateRepeats, PowerCut, Release,
+                               UnindexedDeletes)
 from traffic.notes import NotesTest
 
 
@@ -33,7 +34,7 @@ class UnfilteredNotes(PowerCut, NotesTest):
 
 CASES: dict[Any, list[str]] = {
     **dict.fromkeys((Release, LateRepeats, DeferredAdditions), since("0.3.0")),
-    UnindexedDeletes: ["0.3.0"], UnfilteredNotes: ["0.7.0"]}
+    HalfRestored: after("0.9.0"), UnindexedDeletes: ["0.3.0"], UnfilteredNotes: ["0.7.0"]}
 
 
 def load_tests(loader: unittest.TestLoader, *_: Any) -> unittest.TestSuite:
