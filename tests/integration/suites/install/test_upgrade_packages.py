@@ -221,14 +221,21 @@ print("vault", b.pay("1", "vault", "ada", 1), b.audit())'""")
             systemctl start quorate-node quorate-proxy""")
         self.add_data()
         self.start_applications("http://{}:8080")
-        look = "systemctl show -p MainPID quorate-{node,proxy}; quorate-node --version"
-        before = self.type(0, look)
         self.assertIn("was not upgraded", self.type(0, inline("upgrade", "apt install"), True))
-        self.assertEqual(self.type(0, look), before)
+        # The scripts of 0.9.0 restart its programs after a refusal.
+        self.type(0, "quorate status --wait 100")
+        self.assertIn(f'build="{OLDEST_PEER}', self.type(0, "curl 127.0.0.1:8080/metrics"))
+        self.assertIn(OLDEST_PEER, self.type(0, "quorate-node --version"))
         for event, step in (("cluster.open", block("upgrade", "grep -L")),
                             ("access.open", block("upgrade", "grep -q"))):
             self.on_each(f"journalctl -u quorate-proxy | grep {event}\n{step}")
         self.upgrade()
+
+        look = "systemctl show -p MainPID quorate-{node,proxy}"
+        before = self.type(0, f"sed -i /^access/d /etc/quorate/proxy.conf; {look}")
+        self.assertIn("was not upgraded",
+                      self.type(0, "apt install --reinstall ./quorate-*.deb", fails=True))
+        self.assertEqual(self.type(0, look), before)
 
 
 if __name__ == "__main__":
