@@ -157,8 +157,8 @@ void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op)
         return;
     /* What a page promises follows from the request alone, and not from how it was resolved. */
     const bool is_final =
-        ask.has_level ||
-        (ns->kind == QUO_KIND_CAS && ns->read_level == QUO_LEVEL_STRONG && ns->read_else == 0);
+        ask.has_level || ((ns->kind == QUO_KIND_CAS || ns->kind == QUO_KIND_MIXED) &&
+                          ns->read_level == QUO_LEVEL_STRONG && ns->read_else == 0);
     const bool is_sorted = request.is_descending || request.after.len > 0 ||
                            manner != LISTS_STRONGLY || ask.level == QUO_LEVEL_STRONG ||
                            sim_chance(&rng, 300);
