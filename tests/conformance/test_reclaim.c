@@ -121,13 +121,15 @@ TEST(tables_are_rewritten_at_an_interval_that_restarts_and_wrong_clocks_do_not_s
     write_table(QUO_FAMILY_DATA, 0, 4);
     assert_false(erase_if_due(&erase, TODAY_MS));
     erase = started;
-    assert_false(erase_if_due(&erase, TODAY_MS + 7 * DAY_MS - 1));
+    /* The first pass comes at a random time in the second half of the interval. */
+    assert_false(erase_if_due(&erase, TODAY_MS + 7 * DAY_MS / 2 - 1));
     disk_free = 0;
     assert_false(erase_if_due(&erase, TODAY_MS + 7 * DAY_MS));
     disk_free = disk_size;
     assert_true(erase_if_due(&erase, TODAY_MS + 7 * DAY_MS));
     erase = started;
-    assert_false(erase_if_due(&erase, TODAY_MS + 8 * DAY_MS));
+    assert_false(erase_if_due(&erase, TODAY_MS + 14 * DAY_MS - 1));
+    assert_true(erase_if_due(&erase, TODAY_MS + 14 * DAY_MS));
     assert_true(erase_if_due(&erase, TODAY_MS + 1000 * DAY_MS));
     assert_true(erase_if_due(&erase, TODAY_MS + 9 * DAY_MS));
 }
