@@ -2,6 +2,7 @@
  * the nodes than another, whose clients write one key without a pause. Their ballots are always
  * newer than one that has come the longer way. */
 #include "proxy/service/atomic/atomic.h"
+#include "proxy/service/state.h"
 #include "sim.h"
 
 #define PERMILLE 400u /* of the seeds that are fit for it */
@@ -112,10 +113,22 @@ static bool write_until(struct scene *scene, enum request request, const bool *i
     return true;
 }
 
+/* An overtaken write first waits for one round trip, as its proxy estimates that. After the earlier
+ * faults the estimate may still be high, but the wait ends whatever the writers do. */
+static uint32_t count_allowed_trips(const struct scene *scene, enum request request)
+{
+    const struct quo_service *service = sim_proxy(scene->sim, scene->far)->service;
+
+    if (request == WEAK_WRITE)
+        return FORWARDED_TRIPS +
+               (uint32_t)(quo_hedge_typical_us(&service->phases) / scene->trip_us);
+    return request >= STRONG_WRITE ? CALLING_TRIPS : FORWARDED_TRIPS;
+}
+
 static bool starves(struct scene *scene, enum request request)
 {
     static const bool never = false;
-    const uint32_t trips = request >= STRONG_WRITE ? CALLING_TRIPS : FORWARDED_TRIPS;
+    const uint32_t trips = count_allowed_trips(scene, request);
 
     if (!write_until(scene, request, &never, 1))
         return false;
