@@ -70,6 +70,16 @@ static inline uint64_t quo_closed_undone_digest(uint64_t digest)
     return ~digest;
 }
 
+/* [C15, Q9] Returns whether a restore may have undone the addition with this digest, which a slot
+ * or a note remembers with `found_digest` and `found_hlc`. */
+static inline bool quo_closed_may_have_undone_addition(uint64_t restored_ms, uint64_t digest,
+                                                       uint64_t found_digest, uint64_t found_hlc)
+{
+    const bool was_deferred = found_digest == quo_closed_undone_digest(digest);
+
+    return quo_closed_may_have_undone(restored_ms, was_deferred ? 0 : found_hlc);
+}
+
 /* [C13] Returns the epoch at which a range was last closed that is closed now, and has names with
  * this prefix. Returns 0 if there is none. `ns` may belong to a collection. */
 uint32_t quo_closings_find_epoch_of_prefix(const struct quo_closings *closings, uint32_t ns,

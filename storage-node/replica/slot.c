@@ -53,10 +53,9 @@ static enum quo_status name(const struct quo_replica_addition *addition, uint64_
 
     const bool is_in_ring = quo_ring_find(slot->ring, &addition->opid, &found);
     if (is_in_ring || addition->note == QUO_NOTE_SAME || addition->note == QUO_NOTE_OTHER) {
-        const bool was_deferred = (is_in_ring ? found.digest : addition->note_digest) ==
-                                  quo_closed_undone_digest(addition->digest);
-        const uint64_t hlc = is_in_ring ? found.at.hlc : addition->note_hlc;
-        if (quo_closed_may_have_undone(addition->restored_ms, was_deferred ? 0 : hlc))
+        if (quo_closed_may_have_undone_addition(addition->restored_ms, addition->digest,
+                                                is_in_ring ? found.digest : addition->note_digest,
+                                                is_in_ring ? found.at.hlc : addition->note_hlc))
             return QUO_HISTORY_LOST;
         *ret_replayed =
             is_in_ring ? found.digest == addition->digest : addition->note == QUO_NOTE_SAME;

@@ -234,6 +234,11 @@ static bool answer_if_in_counter_slot(struct quo_server *server,
         !quo_version_is_none(quo_slot_noted(&slot)) && !quo_slice_equal(entry->key, request->key);
     if (!quo_ring_find(slot.ring, &request->addition.opid, &found))
         return false;
+    if (quo_closed_may_have_undone_addition(quo_request_find_restored_ms(server, request),
+                                            request->addition.digest, found.digest, found.at.hlc)) {
+        quo_reply_refusal(server, request, QUO_HISTORY_LOST);
+        return true;
+    }
     if (found.digest != request->addition.digest) {
         quo_reply_refusal(server, request, QUO_KEY_REUSED);
         return true;

@@ -365,6 +365,27 @@ class Plans(ClosingTest):
                          (b"3", 204))
 
 
+class MovedCounters(ClosingTest):
+    options = {"nodes": 2, "replicas": 1}
+
+    def test_an_undone_addition_gets_history_lost_from_a_new_owner_too(self) -> None:
+        """After a move, a replica finds the Idempotency-Key in the former owner's slot."""
+        def add_all(name: str) -> set[Any]:
+            return {wait_until(lambda: (answer := self.client.add(
+                f"c{number}", 1, namespace="social", headers=keyed(name))).status < 500 and answer,
+                30, "the new owner answers").slug for number in range(20)}
+
+        self.cluster.quorate("backup", self.folder / "noon", "--namespace=social")
+        self.assertEqual(add_all("undone"), {None})
+        self.cluster.quorate("restore", self.folder / "noon", "--replace", "--yes")
+        self.assertEqual(add_all("new"), {None})
+        new = self.cluster.start_waiting_node(3)
+        self.cluster.quorate("replace", "--yes", "node-2", f"node-3=127.0.0.1:{new.port}")
+        self.assertEqual((add_all("undone"), add_all("new")), ({"history-lost"}, {None}))
+        self.assertEqual({self.client.counter(f"c{number}", namespace="social").json["value"]
+                          for number in range(20)}, {1})
+
+
 class Mirrors(ClosingTest):
     options = {"nodes": 1}
 
