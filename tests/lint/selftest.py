@@ -210,8 +210,8 @@ class SymbolsTest(Planted):
 
     def test_clean(self):
         self.build_all()
-        self.build("quo_coordinator", "int quo_version_one(void); int quo_two(void)"
-                                      "{ return quo_version_one(); }")
+        self.build("quo_coordinator", "int quo_records_one(void); int quo_two(void)"
+                                      "{ return quo_records_one(); }")
         self.assertEqual(self.findings(symbols, self.root / "build"), [])
 
     def test_each(self):
