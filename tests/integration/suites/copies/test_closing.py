@@ -154,6 +154,17 @@ class Requests(ClosingTest):
         for answer in *write_all("b/", "old"), write_all("a/kept/", "old")[2]:
             self.assertEqual((answer.problem, answer.headers["Idempotent-Replayed"]), (None, "?1"))
 
+    def test_the_first_write_after_a_restore_is_replayed(self) -> None:
+        """The restore's last write leaves a promise, whose ballot is older than the opening."""
+        key, header = f"a/{self.prefix}", keyed(self.prefix)
+        self.switch("close", ("bank", "a/"))
+        self.assertIsNone(self.client.put(key, b"1", namespace="bank",
+                                          headers={"Quorate-Closing": self.closing}).problem)
+        self.switch("open", ("bank", "a/"))
+        answers = [self.client.add(key, 1, namespace="bank", headers=header) for _ in range(2)]
+        self.assertEqual([answer.problem for answer in answers], [None, None])
+        self.assertEqual(self.client.get(key, namespace="bank").body, b"2")
+
     def test_a_bad_request_closes_nothing(self) -> None:
         cases: Any = (
                 ([("nowhere", "")], {}, "namespace-not-found"), ([], {}, "bad-body"),
