@@ -208,9 +208,10 @@ class Upgrades(InForeground):
             machine.wait()
             self.quorate(f"put default/{number} kept {as_shop(number % 3 + 1)}")
             start(number)
-            wait_until(lambda: run(*self.command(
-                number, f"get default/{number} --level all {as_shop(number)}")).stdout == "kept",
-                60, "the upgraded machine serves")
+            for proxy in machines:  # The next write needs this node, through another proxy.
+                wait_until(lambda: run(*self.command(
+                    proxy, f"get default/{number} --level all {as_shop(proxy)}")).stdout == "kept",
+                    60, "every proxy reaches the upgraded machine")
         self.assertNotIn("Not listed", self.quorate("status --wait 100"))
 
 

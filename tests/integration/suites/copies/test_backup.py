@@ -82,6 +82,10 @@ class Backup(BackupTest):
                        client.get("many/1", "level=eventual").status == 200, 30, "it has begun")
             restore.kill()
             restore.communicate()
+            # Its request to open may still be under way, and then the next restore is refused.
+            next_one = self.begin(target, COMMAND, "restore", "monday")
+            errors = next_one.communicate()[1]
+            self.assertTrue(next_one.returncode == 0 or "closing-conflict" in errors, errors)
             for again in "first", "second":
                 self.run_it(target, "restore", "monday")
                 self.run_it(target, "backup", again)
