@@ -342,7 +342,8 @@ class Upgrade(unittest.TestCase):
         self.assertRegex(cluster.quorate(*restore, status=1),
                          "(?s)cannot read a map with a closed namespace.*--leave-open")
         self.assertEqual(node.terminate(), 0)
-        self.assertIn("node-3 does not answer", cluster.quorate(*ADD_GROUPS, status=1))
+        wait_until(lambda: "node-3 does not answer" in cluster.quorate(*ADD_GROUPS, status=1), 30,
+                   "the other nodes have noticed that the old one is gone")
         node.programs = BIN
         node.start()
         restart(proxy, build(self.version))
