@@ -287,25 +287,21 @@ def compare(site: Site, rows: list[Row], arguments: argparse.Namespace) -> str:
 
 
 def compare_libraries(site: Site, arguments: argparse.Namespace) -> str:
-    """Measures what a post costs the servers through post(), and as a batch of appends through the
-    library of the last release."""
-    def send_all(post: typing.Callable[[list[str]], object]) -> int:
+    """Measures what post() costs the servers, in today's library and in the last release's."""
+    def send_all(client: typing.Any) -> int:
+        def post(names: list[str]) -> object:
+            return client.post("social", names[0], TEXT, names[1:], level="eventual")
+
         names = [[f"p{one}" for one in random.sample(range(arguments.authors), FOLLOWERS + 1)]
                  for _ in range(100 * arguments.seconds)]
         with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
             return len(list(pool.map(post, names)))
 
-    def append_all(names: list[str]) -> None:
-        answers = old.batch([{"op": "append", "ns": "social", "key": name, "value": TEXT,
-                              "content-type": TYPE, "level": "eventual"} for name in names])
-        site.faults += any(answer["status"] != 201 for answer in answers)
-
     new, old = (
         releases.import_library(libraries.find_libraries(commit, site.cluster.folder), name)
         .Quorate(f"http://127.0.0.1:{site.port}", timeout=60)
         for name, commit in (("new", ""), ("old", releases.COMMITS[LAST])))
-    ways = {"post()": lambda names: new.post("social", names[0], TEXT, names[1:], level="eventual"),
-            f"batch() of {LAST}": append_all}
+    ways = {"post()": new, f"post() of {LAST}": old}
     rounds = [[site.measure_cost(functools.partial(send_all, way)) for way in ways.values()]
               for _ in range(arguments.rounds)]
     costs = [[float(statistics.median(part)) for part in zip(*found)] for found in zip(*rounds)]
