@@ -45,7 +45,9 @@ static void note_batch(struct sim *sim, struct quo_slice body)
     if (batch.lines.len == 0) /* This is a ping. */
         return;
     const struct quo_slice first = quo_slice(batch.lines.data + 4, quo_get_u32(batch.lines.data));
-    if (quo_msg_forward_decode(first, &line) == QUO_OK && line.type != QUO_REQUEST_GET)
+    /* The clients of closings keep their own books, and their transfers have no digest. */
+    if (quo_msg_forward_decode(first, &line) == QUO_OK && line.type != QUO_REQUEST_GET &&
+        line.digest != 0)
         sim->transfers[(line.digest >> 8) - 1].forwarded_at = sim->stamp;
 }
 
