@@ -9,7 +9,7 @@ from tree import CODE, CannotRun
 
 COMPILER = "gcc"
 PACKAGES = ("libh2o-evloop", "openssl", "rocksdb", "yajl", "libconfig", "libcurl")
-FLAGS = ["-std=gnu11", "-fsyntax-only", "-D_GNU_SOURCE", "-DH2O_USE_LIBUV=0", "-Iinclude", "-I.",
+FLAGS = ["-std=gnu23", "-fsyntax-only", "-D_GNU_SOURCE", "-DH2O_USE_LIBUV=0", "-Iinclude", "-I.",
          "-Wall", "-Wextra", "-Wpedantic", "-Werror", "-Wshadow", "-Wstrict-prototypes",
          "-Wmissing-prototypes", "-Wundef", "-Wdouble-promotion", "-Wold-style-definition",
          '-DQUO_SOURCE_DIR="."', '-DQUO_BINARY_DIR="build"']

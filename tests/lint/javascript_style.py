@@ -12,8 +12,8 @@ from tree import CannotRun, Tree
 
 TOOLS = pathlib.Path(__file__).resolve().parent / "javascript"
 PAGE = "proxy/http/pages/browser/"
-TSC = ["tsc", "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--target", "es2022",
-       "--lib", "es2023,dom,dom.iterable,dom.asynciterable"]
+TSC = ["tsc", "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--strict", "false",
+       "--target", "es2025", "--lib", "es2025,dom"]
 
 
 def files(tree: Tree) -> list[str]:

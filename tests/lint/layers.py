@@ -60,7 +60,7 @@ PURE = {"quo_base", "quo_records", "quo_map", "quo_rpc", "quo_access", "quo_sess
 THINKERS = {"quo_text", "quo_change"}
 DRIVERS = {"quo_service", "quo_collections", "quo_listing", "quo_deletion",
            "quo_change_feed", "quo_server", "quo_background"}
-PURE_SYSTEM = {"inttypes.h", "limits.h", "stdarg.h", "stdatomic.h", "stdbool.h", "stddef.h",
+PURE_SYSTEM = {"inttypes.h", "limits.h", "stdarg.h", "stdatomic.h", "stdckdint.h", "stddef.h",
                "stdint.h", "stdio.h", "string.h", "xxhash.h"}
 # What else a thinker may include, by the start of the name.
 THINKER_SYSTEM = ("stdlib.h", "yajl/")

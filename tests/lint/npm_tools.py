@@ -14,7 +14,7 @@ LOCK = "package-lock.json"
 def install(source: pathlib.Path) -> pathlib.Path:
     """The folder with the linters that `source` names; raises CannotRun if it cannot get them."""
     if not shutil.which("npm"):
-        raise CannotRun("npm is missing: run deploy/install-packages gate")
+        raise CannotRun("npm is missing: it comes with Node.js")
     folder = cache_folder("npm") / hashlib.sha256((source / LOCK).read_bytes()).hexdigest()[:16]
     folder.mkdir(parents=True, exist_ok=True)
     with open(folder / "lock", "w", encoding="utf-8") as lock:
@@ -29,9 +29,9 @@ def _fetch(source: pathlib.Path, folder: pathlib.Path) -> None:
     for name in ("package.json", LOCK):
         shutil.copy(source / name, folder)
     for _ in range(3):  # npm itself breaks off now and then
-        run = subprocess.run(["npm", "ci", "--ignore-scripts", "--omit=optional", "--no-audit",
-                              "--no-fund", "--fetch-retries=1"], cwd=folder, capture_output=True,
-                             text=True, check=False)
+        run = subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund",
+                              "--fetch-retries=1"], cwd=folder, capture_output=True, text=True,
+                             check=False)
         if run.returncode == 0:
             return
     raise CannotRun(f"npm could not fetch the linters of {source} from its registry:\n{run.stderr}")

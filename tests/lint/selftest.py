@@ -342,7 +342,7 @@ class FormatTest(Planted):
 
     def test_found(self):
         self.assert_found(formatting, "proxy/main.c", "int main ( void ) { return 0 ; }\n",
-                          "clang-format -i")
+                          "clang-format-22 -i")
 
 
 class ScriptsTest(Planted):

@@ -20,7 +20,7 @@ import tempfile
 import time
 
 from cache import cache_folder
-from formatting import require_release
+from formatting import CLANG_TIDY, require
 from new_files import changed_since_release, new_files
 from tree import CannotRun
 
@@ -36,7 +36,7 @@ _FINDING = re.compile(r"^(?P<place>[^\s:]+:\d+):\d+: (warning|error): (?P<text>.
 
 
 def check(tree):
-    require_release("clang-tidy")
+    require(CLANG_TIDY)
     if tree.build is None or not (tree.build / "compile_commands.json").exists():
         raise CannotRun("tidy needs --build, a configured build directory")
     commands = json.loads((tree.build / "compile_commands.json").read_text(encoding="utf-8"))
@@ -66,7 +66,7 @@ def _drop_old_notes():
 
 @functools.cache
 def _version():
-    return subprocess.run(["clang-tidy", "--version"], capture_output=True, text=True,
+    return subprocess.run([CLANG_TIDY, "--version"], capture_output=True, text=True,
                           check=True).stdout
 
 
@@ -111,7 +111,7 @@ def _run(tree, database, path, is_analysed):
 
 
 def _findings(tree, database, path, options):
-    run = subprocess.run(["clang-tidy", "--quiet", "-p", database, *options, path],
+    run = subprocess.run([CLANG_TIDY, "--quiet", "-p", database, *options, path],
                          cwd=tree.root, capture_output=True, text=True, check=False)
     findings = []
     for line in run.stdout.splitlines():
