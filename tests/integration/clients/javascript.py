@@ -135,8 +135,7 @@ class Node(Program):
     def __init__(self, **environment: str) -> None:
         super().__init__()
         assert NODE
-        # Node 18 tries only the first address of localhost, and the proxies listen on 127.0.0.1.
-        command = [NODE, "--dns-result-order=ipv4first", str(FOLDER / "serve_javascript.mjs")]
+        command = [NODE, str(FOLDER / "serve_javascript.mjs")]
         self.process = subprocess.Popen(command, text=True,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         env={**os.environ, **environment})

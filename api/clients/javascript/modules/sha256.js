@@ -1,4 +1,4 @@
-// SHA-256 (FIPS 180-4). Node.js 18, and pages that are served over HTTP, have no crypto.subtle.
+// SHA-256 (FIPS 180-4). Pages that are served over HTTP have no crypto.subtle.
 import { ENCODER } from './arguments.js';
 
 const PRIMES = Array.from({ length: 310 }, (_, place) => place + 2)
