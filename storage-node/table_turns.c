@@ -18,7 +18,7 @@
 static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
 static atomic_bool are_turns_needed;
 static _Atomic int64_t sync_ns;
-static _Thread_local int64_t piece_ns; /* The time that this thread's last piece took. */
+static thread_local int64_t piece_ns; /* The time that this thread's last piece took. */
 
 void quo_table_turns_set_needed(bool is_needed)
 {

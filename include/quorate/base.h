@@ -5,7 +5,7 @@
 #ifndef QUORATE_BASE_H
 #define QUORATE_BASE_H
 
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -56,7 +56,7 @@ static inline int quo_hex_digit(int c)
 }
 
 /* Reports a broken check on stderr and aborts. Never returns. */
-_Noreturn void quo_check_failed(const char *kind, const char *what, const char *file, int line);
+[[noreturn]] void quo_check_failed(const char *kind, const char *what, const char *file, int line);
 
 #define QUO_CHECK_(kind, cond)                                                                     \
     ((__builtin_expect(!!(cond), 1)) ? (void)0 : quo_check_failed(kind, #cond, __FILE__, __LINE__))
@@ -71,7 +71,7 @@ _Noreturn void quo_check_failed(const char *kind, const char *what, const char *
 /* Sums and products that fail instead of wrapping. `*ret` is set only on success. */
 static inline bool quo_add_size(size_t a, size_t b, size_t *ret)
 {
-    return !__builtin_add_overflow(a, b, ret);
+    return !ckd_add(ret, a, b);
 }
 
 #define QUO_MIN(a, b) ((a) < (b) ? (a) : (b))
@@ -80,10 +80,10 @@ static inline bool quo_add_size(size_t a, size_t b, size_t *ret)
 
 /* The struct of `type` whose `member` is at `pointer`. */
 #define QUO_CONTAINER_OF(pointer, type, member)                                                    \
-    ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
+    ((type *)(void *)((char *)(pointer) - offsetof(type, member)))
 
 /* Big-endian loads and stores: the byte order of everything on disk and on the wire. */
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the swaps below are for such machines");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the swaps below are for such machines");
 static inline void quo_put_u16(uint8_t *at, uint16_t v)
 {
     v = __builtin_bswap16(v);

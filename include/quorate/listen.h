@@ -2,7 +2,6 @@
 #ifndef QUORATE_LISTEN_H
 #define QUORATE_LISTEN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

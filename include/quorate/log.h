@@ -12,7 +12,6 @@
 #ifndef QUORATE_LOG_H
 #define QUORATE_LOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "quorate/base.h"

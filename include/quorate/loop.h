@@ -6,7 +6,6 @@
 #ifndef QUORATE_LOOP_H
 #define QUORATE_LOOP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "quorate/env.h"

@@ -4,7 +4,6 @@
 #ifndef QUORATE_MEMBER_H
 #define QUORATE_MEMBER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "quorate/base.h"

@@ -8,7 +8,6 @@
 #ifndef QUORATE_MEMBER_TLS_H
 #define QUORATE_MEMBER_TLS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef QUORATE_METRICS_H
 #define QUORATE_METRICS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

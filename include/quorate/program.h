@@ -8,13 +8,12 @@
 
 #include <argp.h>
 #include <signal.h>
-#include <stdbool.h>
 
 #include "quorate/config.h"
 #include "quorate/member_tls.h"
 
 /* Says on stderr, after the program's name, why it cannot go on, and exits with 1. */
-_Noreturn void quo_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void quo_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* The part of a command line that all have: --config, --map, --check, --example, --version, --help.
  */
@@ -36,8 +35,8 @@ extern const struct argp quo_program_argp;
 void quo_program_read_settings(const struct quo_program *program, char *map, const char *log_level);
 /* Fails the program for the value of a setting, after the name of the file or variable that it
  * comes from. */
-_Noreturn void quo_program_fail_on_setting(const struct quo_program *program, const char *name,
-                                           const char *format, ...)
+[[noreturn]] void quo_program_fail_on_setting(const struct quo_program *program, const char *name,
+                                              const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* At SIGHUP: reads the settings again and puts the log level in force; a log line says so, and
  * which other settings have changed and want a restart. What is wrong is logged and changes

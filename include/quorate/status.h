@@ -2,7 +2,6 @@
 #ifndef QUORATE_STATUS_H
 #define QUORATE_STATUS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum quo_status {

@@ -1,5 +1,7 @@
 #include "proxy/change/counter.h"
 
+#include <stdckdint.h>
+
 /* Numbers are built below zero, where there is one more. */
 static bool parse_digits(struct quo_slice digits, int64_t *ret)
 {
@@ -7,8 +9,7 @@ static bool parse_digits(struct quo_slice digits, int64_t *ret)
 
     for (size_t i = 0; i < digits.len; i++) {
         const uint8_t c = digits.data[i];
-        if (c < '0' || c > '9' || __builtin_mul_overflow(value, 10, &value) ||
-            __builtin_sub_overflow(value, c - '0', &value))
+        if (c < '0' || c > '9' || ckd_mul(&value, value, 10) || ckd_sub(&value, value, c - '0'))
             return false;
     }
     *ret = value;

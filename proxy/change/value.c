@@ -1,8 +1,10 @@
 /* Calculates a key's new value: checks the condition, applies the change, and checks bounds. */
 #include "proxy/change/change_internal.h"
+
 #include "proxy/change/condition.h"
 #include "proxy/change/merge_patch.h"
 #include "quorate/testpoints.h"
+#include <stdckdint.h>
 
 /* The ttl counts from the operation, not from the ballot. A ballot promised in advance may be older
  * than the ttl, and the value would then expire at once. */
@@ -84,7 +86,7 @@ static enum quo_change_code add_to_counter(const struct quo_changing *a, struct 
         return QUO_CHANGE_NOT_A_COUNTER;
     a->result->has_counter = true;
     a->result->counter = old;
-    if (__builtin_add_overflow(old, change->by, &sum) || (change->has_min && sum < change->min) ||
+    if (ckd_add(&sum, old, change->by) || (change->has_min && sum < change->min) ||
         (change->has_max && sum > change->max))
         return QUO_CHANGE_BOUND;
     a->result->counter = sum;

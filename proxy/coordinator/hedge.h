@@ -10,7 +10,6 @@
 #ifndef QUORATE_COORDINATOR_HEDGE_H
 #define QUORATE_COORDINATOR_HEDGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Hedges that a quiet time may save up. */

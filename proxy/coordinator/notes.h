@@ -28,6 +28,6 @@ struct quo_notes {
     /* For a bundle, a bit for each keyed write that has a note; `recall` is then never FOUND. */
     uint32_t found;
 };
-_Static_assert(QUO_BUNDLE_MAX <= 32, "each write of a bundle has a bit");
+static_assert(QUO_BUNDLE_MAX <= 32, "each write of a bundle has a bit");
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "quorate/testpoints.h"
 
-_Static_assert(QUO_REPLICAS_MAX < 8, "N and Rs have three bits each");
+static_assert(QUO_REPLICAS_MAX < 8, "N and Rs have three bits each");
 
 static uint8_t count_voters(const struct quo_read_set_row *row, const uint64_t *list, uint8_t count)
 {

@@ -6,7 +6,7 @@
 
 /* This spare bit of a row's `counted` says that the partition was moving. Nodes ignore it. */
 #define QUO_READ_SET_MOVING (1u << 15)
-_Static_assert(QUO_ENTRY_MEMBERS_MAX <= 15, "no member has that bit");
+static_assert(QUO_ENTRY_MEMBERS_MAX <= 15, "no member has that bit");
 
 /* A set of read quorums: a bit for each pair of N and Rs. */
 typedef uint64_t quo_quorums;

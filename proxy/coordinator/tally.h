@@ -13,7 +13,7 @@
 
 /* Members of a plan, by index. */
 typedef uint16_t quo_members;
-_Static_assert(QUO_MEMBERS_MAX <= 16, "a bit for each");
+static_assert(QUO_MEMBERS_MAX <= 16, "a bit for each");
 
 #define QUO_MEMBER_NONE UINT8_MAX
 #define QUO_MEMBER(i) ((quo_members)(1u << (i)))

@@ -6,7 +6,6 @@
 #define QUORATE_PROGRAM_STOPPING_H
 
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define QUO_STOPPING_CHECK_MS 20u

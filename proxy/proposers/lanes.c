@@ -17,7 +17,7 @@ struct chunk {
     struct chunk *next; /* the one that was filled before it */
     size_t frames;
     size_t size, capacity; /* of `data` */
-    _Alignas(8) uint8_t data[];
+    alignas(8) uint8_t data[];
 };
 
 /* A frame in a chunk: this, its body, and what is missing to a multiple of 8. */
@@ -34,15 +34,15 @@ struct tally {
 
 struct lane {
     /* The sender's. */
-    _Alignas(CACHE_LINE) struct chunk *newest; /* of those not handed over; NULL: none */
-    struct chunk *oldest;                      /* undefined when there is none */
-    struct header *reserved;                   /* not sealed; NULL: none */
-    struct tally sent;                         /* only the sender reads it */
+    alignas(CACHE_LINE) struct chunk *newest; /* of those not handed over; NULL: none */
+    struct chunk *oldest;                     /* undefined when there is none */
+    struct header *reserved;                  /* not sealed; NULL: none */
+    struct tally sent;                        /* only the sender reads it */
 
     /* Both ends'. */
-    _Alignas(CACHE_LINE) _Atomic(struct chunk *) handed; /* newest first */
-    _Atomic(struct chunk *) spare;                       /* an empty chunk of the usual capacity */
-    struct tally taken;                                  /* the receiver adds */
+    alignas(CACHE_LINE) _Atomic(struct chunk *) handed; /* newest first */
+    _Atomic(struct chunk *) spare;                      /* an empty chunk of the usual capacity */
+    struct tally taken;                                 /* the receiver adds */
     struct quo_task task; /* The sender posts it only if `handed` was empty, so never twice. */
     struct end *receiver;
     uint32_t sender;
@@ -275,7 +275,7 @@ struct quo_lanes *quo_lanes_new(struct quo_mailbox *const *mailboxes, uint32_t l
 {
     QUO_REQUIRE(loops > 0 && loops <= QUO_LOOPS_MAX);
     const size_t size = sizeof(struct quo_lanes) + (size_t)loops * loops * sizeof(struct lane);
-    struct quo_lanes *lanes = aligned_alloc(_Alignof(struct quo_lanes), size);
+    struct quo_lanes *lanes = aligned_alloc(alignof(struct quo_lanes), size);
 
     if (lanes == NULL)
         return NULL;

@@ -4,7 +4,6 @@
 #ifndef QUORATE_SERVICE_ASKER_H
 #define QUORATE_SERVICE_ASKER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define QUO_ASKER_SHIFT 61u

@@ -10,12 +10,12 @@
 #define SLOT_BITS 20
 #define GENERATION_MAX ((UINT64_C(1) << (QUO_ASKER_SHIFT - SLOT_BITS - ROUND_BITS)) - 1)
 
-_Static_assert(QUO_OPS_LIMIT == 1u << SLOT_BITS, "every slot fits in an id");
+static_assert(QUO_OPS_LIMIT == 1u << SLOT_BITS, "every slot fits in an id");
 /* A restart brings at most two rounds. */
-_Static_assert(QUO_ATTEMPTS_MAX * 2 + QUO_HELD_TIMES_MAX * 2 + 4 < 1u << ROUND_BITS,
-               "every round fits in an id");
-_Static_assert(QUO_ATTEMPTS_MAX *(3 + QUO_BUNDLE_MAX) < 1u << ROUND_BITS, "also those of a bundle");
-_Static_assert(QUO_NODES_MAX <= UINT16_MAX, "peers fit in quo_op.peer");
+static_assert(QUO_ATTEMPTS_MAX * 2 + QUO_HELD_TIMES_MAX * 2 + 4 < 1u << ROUND_BITS,
+              "every round fits in an id");
+static_assert(QUO_ATTEMPTS_MAX * (3 + QUO_BUNDLE_MAX) < 1u << ROUND_BITS, "also those of a bundle");
+static_assert(QUO_NODES_MAX <= UINT16_MAX, "peers fit in quo_op.peer");
 
 enum quo_status quo_ops_init(struct quo_ops *ops, uint32_t max)
 {

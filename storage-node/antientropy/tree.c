@@ -4,7 +4,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-_Static_assert(QUO_TREE_BRANCHES == 64 && QUO_TREE_LEAVES == 64, "one bit of a word for each");
+static_assert(QUO_TREE_BRANCHES == 64 && QUO_TREE_LEAVES == 64, "one bit of a word for each");
 
 uint32_t quo_tree_leaf(struct quo_slice key)
 {

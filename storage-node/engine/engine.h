@@ -11,7 +11,7 @@
 #define QUO_FAMILY_ORDER ((enum quo_family)5) /* rocksdb/order_rocksdb.h */
 #define QUO_FAMILY_LARGE ((enum quo_family)6) /* rocksdb/large_rocksdb.h */
 #define QUO_DATABASE_FAMILIES 7
-_Static_assert(QUO_FAMILY_COUNT == QUO_FAMILY_ORDER, "they follow the families of store.h");
+static_assert(QUO_FAMILY_COUNT == QUO_FAMILY_ORDER, "they follow the families of store.h");
 
 struct quo_engine_options {
     const char *path;            /* data directory; made if missing (parent must exist) */

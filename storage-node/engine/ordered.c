@@ -38,7 +38,7 @@ void quo_shared_drop(struct quo_shared *shared)
  * so that a run can be repeated. */
 static unsigned draw_height(void)
 {
-    static _Thread_local uint64_t state = 0x9e3779b97f4a7c15u;
+    static thread_local uint64_t state = 0x9e3779b97f4a7c15u;
     unsigned height = 1;
 
     state ^= state << 13;

@@ -12,7 +12,6 @@
 #ifndef QUORATE_NODE_REPLICA_H
 #define QUORATE_NODE_REPLICA_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "quorate/cluster.h"

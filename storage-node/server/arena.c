@@ -9,7 +9,7 @@ struct quo_arena_chunk {
     struct quo_arena_chunk *next;
     size_t size; /* of bytes */
     size_t taken;
-    _Alignas(max_align_t) uint8_t bytes[];
+    alignas(max_align_t) uint8_t bytes[];
 };
 
 static struct quo_arena_chunk *new_chunk(struct quo_arena *arena, size_t size)
@@ -34,7 +34,7 @@ static struct quo_arena_chunk *new_chunk(struct quo_arena *arena, size_t size)
 
 void *quo_arena_alloc(struct quo_arena *arena, size_t size)
 {
-    const size_t align = _Alignof(max_align_t);
+    const size_t align = alignof(max_align_t);
     size_t rounded;
     if (!quo_add_size(size, align - 1, &rounded))
         return NULL;

@@ -4,7 +4,6 @@
 #ifndef QUORATE_TESTS_BENCH_ANSWERS_H
 #define QUORATE_TESTS_BENCH_ANSWERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -24,11 +24,11 @@ void *rocksdb_get_pinned_cf(void *db, const void *options, void *family, const c
 static struct page {
     _Atomic int64_t seconds_ahead; /* The benchmark sets this, and it is added to the wall clock. */
     _Atomic int64_t rows, lookups, bytes;
-} * page;
+} *page;
 
-static __typeof__(clock_gettime) *real_clock_gettime;
-static __typeof__(rocksdb_write) *real_write;
-static __typeof__(rocksdb_get_pinned_cf) *real_get;
+static typeof(clock_gettime) *real_clock_gettime;
+static typeof(rocksdb_write) *real_write;
+static typeof(rocksdb_get_pinned_cf) *real_get;
 
 __attribute__((constructor)) static void begin(void)
 {

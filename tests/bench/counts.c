@@ -13,7 +13,6 @@
 #include <link.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -170,8 +169,8 @@ static void count_write(int fd)
 /* System calls. REAL finds what stands behind the wrapper, at its first call. */
 
 #define REAL_VERSION(name, lookup)                                                                 \
-    static __typeof__(name) *_Atomic found;                                                        \
-    __typeof__(name) *real = atomic_load_explicit(&found, memory_order_relaxed);                   \
+    static typeof(name) *_Atomic found;                                                            \
+    typeof(name) *real = atomic_load_explicit(&found, memory_order_relaxed);                       \
     if (real == NULL) {                                                                            \
         *(void **)&real = (lookup);                                                                \
         atomic_store_explicit(&found, real, memory_order_relaxed);                                 \
@@ -394,7 +393,7 @@ void free(void *memory)
 
 /* Copies. Before the constructor has run the loader may want some already. */
 
-static __typeof__(memmove) *real_memmove;
+static typeof(memmove) *real_memmove;
 
 static void *move(void *to, const void *from, size_t size, const void *caller)
 {
@@ -464,7 +463,7 @@ __attribute__((constructor)) static void begin(void)
 #define NAME(name) #name "\n"
     static const char names[] = COUNTS(NAME) "\n";
 #undef NAME
-    _Static_assert(sizeof names <= HEAD_BYTES, "the names must fit");
+    static_assert(sizeof names <= HEAD_BYTES, "the names must fit");
     memcpy(map, names, sizeof names);
     rows = (uint64_t *)(void *)(map + HEAD_BYTES);
 }

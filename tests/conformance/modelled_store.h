@@ -25,7 +25,7 @@ enum { LARGE_VALUE = 40000, ALL_BYTES = 1 << 30 };
 
 /* A state describes a key's record: it is 0 for none, or else a version times 16 plus these. */
 enum { LARGE = 1, PLAIN = 0, DELETED = 2, EXPIRED = 4, EXPIRING = 6, FATE = 6, HELD = 8 };
-#define STATE(version, traits) ((uint32_t)(version)*16u + (uint32_t)(traits))
+#define STATE(version, traits) ((uint32_t)(version) * 16u + (uint32_t)(traits))
 
 static struct scratch folder;
 static struct pump mailbox;

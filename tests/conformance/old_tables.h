@@ -4,7 +4,6 @@
 #define QUORATE_TESTS_OLD_TABLES_H
 
 #include <dlfcn.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Of stores that are opened from now on. */

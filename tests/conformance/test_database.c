@@ -86,7 +86,7 @@ TEST(a_table_that_a_start_leaves_closed_is_preloaded_unless_the_store_is_closing
     database_teardown();
 }
 
-static _Thread_local uint32_t files_deleted;
+static thread_local uint32_t files_deleted;
 
 int unlink(const char *path)
 {

@@ -9,7 +9,7 @@
 
 #define FULL_LOG "IO error: While appending to file: /s/7.log: " QUO_NO_SPACE
 #define FULL_TABLE "IO error: While appending to file: /s/7.sst: " QUO_NO_SPACE
-#define REAL(name) ((__typeof__(&(name)))(uintptr_t)dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&(name)))(uintptr_t)dlsym(RTLD_NEXT, #name))
 
 static struct pump loop;
 static struct quo_store *engine;

@@ -26,8 +26,8 @@ static void put_block(size_t at, const char *bytes, size_t size)
 /* The file gets these bits flipped in one byte, while `table` stays sound. */
 static void save_table(size_t at, uint8_t bits)
 {
-    const uint8_t footer[] = {QUO_TABLE_CHECKSUM_XXH3, LIST_AT,
-                              sizeof list - 1, [41] = QUO_TABLE_FORMAT_VERSION};
+    const uint8_t footer[] = {QUO_TABLE_CHECKSUM_XXH3, LIST_AT, sizeof list - 1,
+                              [41] = QUO_TABLE_FORMAT_VERSION};
 
     put_block(0, "twenty-eight bytes of a data block", data.size);
     put_block(FILTER_AT, "the filter", filter.size);

@@ -4,7 +4,6 @@
  *   fuzz.NAME DIRECTORY
  */
 #include <dirent.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

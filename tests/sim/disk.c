@@ -23,7 +23,7 @@ static struct sim_disk *disk_of(struct quo_store *s)
 {
     return (struct sim_disk *)(void *)s;
 }
-_Static_assert(offsetof(struct sim_disk, store) == 0, "the port leads back to its disk");
+static_assert(offsetof(struct sim_disk, store) == 0, "the port leads back to its disk");
 
 /* ---- shared bytes ---- */
 

@@ -514,7 +514,7 @@ static void judge_claim(struct sim_process *node, const struct sim_request *requ
     /* A STORE may be answered late, with what was held when it was judged: only queries and
      * promises are new. */
     bool new = request->type == QUO_MESSAGE_QUERY || request->type == QUO_MESSAGE_PREP;
-    if (new &&quo_version_compare(durable, sim->sworn[n][key]) < 0)
+    if (new && quo_version_compare(durable, sim->sworn[n][key]) < 0)
         sim_accuse(sim, key, "%s has lost a version it had on disk", sim_process_name(node));
     sim->sworn[n][key] = quo_version_max(sim->sworn[n][key], reply->version);
 }

@@ -4,7 +4,6 @@
 #ifndef QUORATE_SIM_RNG_H
 #define QUORATE_SIM_RNG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "quorate/base.h"

@@ -19,7 +19,6 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -72,10 +71,10 @@ struct page {
     struct beat beats[2];
     struct turn turns[TURNS_MAX];
 };
-_Static_assert(sizeof(struct page) <= FILE_SIZE, "with_clock makes a file of this size");
+static_assert(sizeof(struct page) <= FILE_SIZE, "with_clock makes a file of this size");
 
 static struct page *page;
-static _Thread_local struct turn *own_turn;
+static thread_local struct turn *own_turn;
 
 /* glibc 2.28 and 2.29 lack these two, so no program there calls them. */
 #if !__GLIBC_PREREQ(2, 30)
@@ -90,7 +89,7 @@ typedef struct timezone time_zone;
 
 /* The C library's own functions, by their usual names. */
 #define REAL(name) real_##name
-#define DECLARE_REAL(name) static __typeof__(&name) REAL(name)
+#define DECLARE_REAL(name) static typeof(&name) REAL(name)
 DECLARE_REAL(clock_gettime);
 DECLARE_REAL(clock_nanosleep);
 DECLARE_REAL(epoll_wait);
@@ -102,7 +101,7 @@ DECLARE_REAL(pthread_cond_clockwait);
 DECLARE_REAL(sem_timedwait);
 DECLARE_REAL(sem_clockwait);
 
-#define FIND_REAL(name) (REAL(name) = (__typeof__(&name))dlsym(RTLD_NEXT, #name))
+#define FIND_REAL(name) (REAL(name) = (typeof(&name))dlsym(RTLD_NEXT, #name))
 
 /* Some programs ask for the time before constructors run. */
 static void find_real(void)
@@ -115,8 +114,8 @@ static void find_real(void)
     FIND_REAL(fsync);
     FIND_REAL(poll);
     /* The oldest version of this one, which dlsym would find first, takes other conditions. */
-    REAL(pthread_cond_timedwait) = (__typeof__(&pthread_cond_timedwait))dlvsym(
-        RTLD_NEXT, "pthread_cond_timedwait", "GLIBC_2.3.2");
+    REAL(pthread_cond_timedwait) =
+        (typeof(&pthread_cond_timedwait))dlvsym(RTLD_NEXT, "pthread_cond_timedwait", "GLIBC_2.3.2");
     if (REAL(pthread_cond_timedwait) == NULL) /* On arm64 there is only one version. */
         FIND_REAL(pthread_cond_timedwait);
     FIND_REAL(pthread_cond_clockwait);
@@ -420,7 +419,7 @@ int pthread_cond_timedwait(pthread_cond_t *restrict condition, pthread_mutex_t *
     do {                                                                                           \
         if (page == NULL || (timeout_ms) <= 0)                                                     \
             return WAIT(timeout_ms);                                                               \
-        int64_t end_ns = now(CLOCK_MONOTONIC) + (timeout_ms)*INT64_C(1000000);                     \
+        int64_t end_ns = now(CLOCK_MONOTONIC) + (timeout_ms) * INT64_C(1000000);                   \
         int rest_ms = (timeout_ms);                                                                \
         for (;;) {                                                                                 \
             int happened = WAIT(rest_ms);                                                          \

@@ -15,7 +15,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,7 +39,7 @@ static struct {
     _Atomic int64_t longest_log_wait, awaited_ranges, hangs;
     _Atomic int64_t busy_until_ns;
     struct file files[FILES_MAX];
-} * disk;
+} *disk;
 static int64_t mb_per_s, sync_ns;
 
 static int64_t read_setting(const char *name)
@@ -110,9 +109,9 @@ static ssize_t count_written(int fd, ssize_t len)
 }
 
 #define CALL_REAL(name, ...)                                                                       \
-    static __typeof__(&name) real;                                                                 \
+    static typeof(&name) real;                                                                     \
     if (real == NULL)                                                                              \
-        real = (__typeof__(&name))dlsym(RTLD_NEXT, #name);                                         \
+        real = (typeof(&name))dlsym(RTLD_NEXT, #name);                                             \
     return count_written(fd, real(fd, __VA_ARGS__))
 
 ssize_t write(int fd, const void *bytes, size_t len)

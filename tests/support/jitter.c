@@ -13,7 +13,7 @@
 /* A thread can lose this much time to the machine before the clock of a test stops (clock.c). */
 #define DELAY_MAX_US 200000u
 
-#define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&name))dlsym(RTLD_NEXT, #name))
 
 static void hold_up_one_in(uint32_t calls)
 {

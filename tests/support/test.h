@@ -15,7 +15,6 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -34,7 +33,7 @@
     assert_uint_in_range((uintmax_t)(value), (uintmax_t)(minimum), (uintmax_t)(maximum))
 #endif
 
-/* Every compiler has __COUNTER__, but newer ones point out that C11 does not. */
+/* Every compiler has __COUNTER__, but newer ones point out that C23 does not. */
 #ifdef __clang__
 #if __has_warning("-Wc2y-extensions")
 #pragma clang diagnostic ignored "-Wc2y-extensions"
@@ -64,7 +63,7 @@ extern struct test_fixture test_around_each, test_around_all;
  * `first_state` in *state. */
 #define TEST_CASE(label, function, setup, teardown, first_state)                                   \
     TEST_CASE_AT(__COUNTER__, label, function, setup, teardown, first_state)
-#define TEST_BODY(function) static void function(void **state __attribute__((unused)))
+#define TEST_BODY(function) static void function([[maybe_unused]] void **state)
 
 /* Compilers promise no order of constructors, so each one knows its place. */
 #define TEST_CASE_AT(place, label, function, setup, teardown, first_state)                         \

@@ -2,7 +2,6 @@
 #ifndef QUORATE_TESTS_PATIENCE_H
 #define QUORATE_TESTS_PATIENCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <time.h>
 

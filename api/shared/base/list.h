@@ -8,7 +8,7 @@
 /* Singly linked lists. Removing an item that is not in the list does nothing. */
 #define QUO_CHAIN_REMOVE(first, item)                                                              \
     do {                                                                                           \
-        __typeof__(&(first)) at_ = &(first);                                                       \
+        typeof(&(first)) at_ = &(first);                                                           \
         while (*at_ != NULL && *at_ != (item))                                                     \
             at_ = &(*at_)->next;                                                                   \
         if (*at_ != NULL)                                                                          \
@@ -16,7 +16,7 @@
     } while (0)
 #define QUO_CHAIN_APPEND(first, item)                                                              \
     do {                                                                                           \
-        __typeof__(&(first)) at_ = &(first);                                                       \
+        typeof(&(first)) at_ = &(first);                                                           \
         while (*at_ != NULL)                                                                       \
             at_ = &(*at_)->next;                                                                   \
         (item)->next = NULL;                                                                       \

@@ -6,8 +6,8 @@ enum { AT_EPOCH = 0, AT_STATE = 4, AT_N = 5, AT_N_NEXT = 6, AT_REPLICAS = 7 };
 /* These are offsets from the end of the lists. */
 enum { AT_NS = 0, AT_NEEDS_MAP = 4, AT_FROM = 8, AT_TO = 9, GROWTH_SIZE = 10 };
 
-_Static_assert(AT_REPLICAS + 2 * QUO_REPLICAS_MAX * 8 + GROWTH_SIZE == QUO_ENTRY_SIZE_MAX,
-               "two full lists and a growth");
+static_assert(AT_REPLICAS + 2 * QUO_REPLICAS_MAX * 8 + GROWTH_SIZE == QUO_ENTRY_SIZE_MAX,
+              "two full lists and a growth");
 
 static bool has_namespace_growth(const struct quo_entry *entry)
 {

@@ -76,9 +76,9 @@ static const char *check_counts(const struct quo_map *map)
     return NULL;
 }
 
-_Static_assert(QUO_REPLICAS_MAX == 7 && QUO_PARTITIONS_MAX == 65536 && QUO_NODES_MAX == 256 &&
-                   QUO_PROXIES_MAX == 64 && QUO_NAMESPACES_MAX == 256 && QUO_WEIGHT_MAX == 1000000,
-               "the sentences of this file name these limits");
+static_assert(QUO_REPLICAS_MAX == 7 && QUO_PARTITIONS_MAX == 65536 && QUO_NODES_MAX == 256 &&
+                  QUO_PROXIES_MAX == 64 && QUO_NAMESPACES_MAX == 256 && QUO_WEIGHT_MAX == 1000000,
+              "the sentences of this file name these limits");
 
 static uint64_t seat_of(const struct quo_node_info *node)
 {

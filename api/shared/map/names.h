@@ -2,8 +2,6 @@
 #ifndef QUORATE_API_CLUSTER_NAMES_H
 #define QUORATE_API_CLUSTER_NAMES_H
 
-#include <stdbool.h>
-
 #include "quorate/cluster.h"
 
 /* Whether `name` ends within its array and is [a-z][a-z0-9_-]*. */

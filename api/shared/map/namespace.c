@@ -98,11 +98,11 @@ static const char *check_idempotency(const struct quo_namespace *ns)
     return NULL;
 }
 
-_Static_assert(QUO_REPLICAS_MAX == 7 && QUO_NAME_MAX == 63 && QUO_TIMEOUT_MIN_MS == 1 &&
-                   QUO_TIMEOUT_MAX_MS == 60000 && QUO_VALUE_MAX == 16777216 &&
-                   QUO_STALE_MAX_MS == 86400000 && QUO_RETENTION_MIN_S == 1 &&
-                   QUO_RETENTION_MAX_S == 604800,
-               "the sentences above name these limits");
+static_assert(QUO_REPLICAS_MAX == 7 && QUO_NAME_MAX == 63 && QUO_TIMEOUT_MIN_MS == 1 &&
+                  QUO_TIMEOUT_MAX_MS == 60000 && QUO_VALUE_MAX == 16777216 &&
+                  QUO_STALE_MAX_MS == 86400000 && QUO_RETENTION_MIN_S == 1 &&
+                  QUO_RETENTION_MAX_S == 604800,
+              "the sentences above name these limits");
 
 struct quo_namespace quo_namespace_resized(const struct quo_namespace *ns, uint8_t n)
 {

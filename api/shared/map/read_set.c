@@ -3,9 +3,9 @@
 
 enum { AT_COUNTED = 0, AT_SIZE = 2, AT_ENTRY = 3 };
 
-_Static_assert(QUO_ENTRY_MEMBERS_MAX <= 16, "a bit for each");
-_Static_assert(QUO_READ_SET_ROW_MAX *QUO_PARTITIONS_MAX <= QUO_RECORD_MAX,
-               "a read set fits a frame");
+static_assert(QUO_ENTRY_MEMBERS_MAX <= 16, "a bit for each");
+static_assert(QUO_READ_SET_ROW_MAX * QUO_PARTITIONS_MAX <= QUO_RECORD_MAX,
+              "a read set fits a frame");
 
 size_t quo_read_set_row_encode(const struct quo_read_set_row *row, uint8_t *out)
 {

@@ -10,7 +10,7 @@
 
 /* Offsets in the value. */
 enum { AT_CODE = 0, AT_DIGEST = 1, AT_RESULT = AT_DIGEST + 8 };
-_Static_assert(AT_RESULT + 8 == QUO_NOTE_VALUE_SIZE, "a note is packed");
+static_assert(AT_RESULT + 8 == QUO_NOTE_VALUE_SIZE, "a note is packed");
 
 void quo_note_encode_key(uint32_t namespace_id, uint8_t group_depth, struct quo_slice key,
                          const struct quo_opid *opid, uint8_t out[QUO_NOTE_KEY_SIZE])

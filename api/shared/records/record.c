@@ -23,13 +23,13 @@ enum {
     IN_RING = IN_RING_COUNT + 2,
 };
 
-_Static_assert(AT_REST + TTL_SIZE + IN_RING + QUO_RING_BYTES_MAX + 1 + QUO_CONTENT_TYPE_MAX <=
-                   QUO_RECORD_OVERHEAD_MAX,
-               "the largest record without its value is within the declared overhead");
-_Static_assert(QUO_CONTENT_TYPE_MAX <= UINT8_MAX && QUO_RING_MAX <= UINT16_MAX,
-               "both counts fit their fields");
-_Static_assert(AT_REST + TTL_SIZE + IN_CHANGED + QUO_VERSION_SIZE == QUO_RECORD_EXPIRY_HEAD,
-               "the head holds all that the expiry depends on");
+static_assert(AT_REST + TTL_SIZE + IN_RING + QUO_RING_BYTES_MAX + 1 + QUO_CONTENT_TYPE_MAX <=
+                  QUO_RECORD_OVERHEAD_MAX,
+              "the largest record without its value is within the declared overhead");
+static_assert(QUO_CONTENT_TYPE_MAX <= UINT8_MAX && QUO_RING_MAX <= UINT16_MAX,
+              "both counts fit their fields");
+static_assert(AT_REST + TTL_SIZE + IN_CHANGED + QUO_VERSION_SIZE == QUO_RECORD_EXPIRY_HEAD,
+              "the head holds all that the expiry depends on");
 
 static bool is_blind(uint8_t flags)
 {

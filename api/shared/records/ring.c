@@ -15,7 +15,7 @@ enum {
     AT_DIGEST,
     AT_RESULT = AT_DIGEST + 8,
 };
-_Static_assert(AT_RESULT + 8 == QUO_RING_ENTRY_SIZE, "an entry is packed");
+static_assert(AT_RESULT + 8 == QUO_RING_ENTRY_SIZE, "an entry is packed");
 
 #define KEYED_BIT 0x80u
 
@@ -159,8 +159,10 @@ bool quo_ring_shows_fence(struct quo_version keyed_from, struct quo_version ball
 /* Which rules an entry stays by. */
 enum class { UNKEYED, KEYED, FENCE };
 
-static enum class class_of(const uint8_t *entry) {
-    if ((entry[AT_OPID] & KEYED_BIT) != 0) return KEYED;
+static enum class class_of(const uint8_t *entry)
+{
+    if ((entry[AT_OPID] & KEYED_BIT) != 0)
+        return KEYED;
     return entry[AT_CODE] == QUO_CHANGE_FENCED ? FENCE : UNKEYED;
 }
 

@@ -12,8 +12,8 @@ enum {
 
 #define CLAIMED 0x80u
 
-_Static_assert((QUO_RECORD_FLAGS_KNOWN & CLAIMED) == 0, "no record has this flag");
-_Static_assert(2 + IN_RECORD == QUO_SCAN_ITEM_OVERHEAD, "what is no key and no record");
+static_assert((QUO_RECORD_FLAGS_KNOWN & CLAIMED) == 0, "no record has this flag");
+static_assert(2 + IN_RECORD == QUO_SCAN_ITEM_OVERHEAD, "what is no key and no record");
 
 size_t quo_scan_item_size(const struct quo_scan_item *item)
 {

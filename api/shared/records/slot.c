@@ -1,5 +1,7 @@
 #include "quorate/slot.h"
 
+#include <stdckdint.h>
+
 #include "quorate/record.h"
 
 #define AT_ADDED 1u
@@ -23,7 +25,7 @@ void quo_slot_encode(const struct quo_slot *slot, uint8_t *out)
 /* The difference of the two numbers; false: it has no 64 bits. */
 static bool difference(uint64_t added, uint64_t taken, int64_t *ret)
 {
-    return !__builtin_sub_overflow(added, taken, ret);
+    return !ckd_sub(ret, added, taken);
 }
 
 /* In order already, so that the first entry is the lowest. */
@@ -112,7 +114,7 @@ bool quo_slot_add(const struct quo_slot *slot, int64_t by, struct quo_slot *ret)
     uint64_t *at = by < 0 ? &sum.taken : &sum.added;
     int64_t value;
 
-    if (__builtin_add_overflow(*at, amount, at) || !difference(sum.added, sum.taken, &value))
+    if (ckd_add(at, *at, amount) || !difference(sum.added, sum.taken, &value))
         return false;
     *ret = sum;
     return true;

@@ -14,8 +14,8 @@ enum {
     AT_CHECKSUM = 16,
     AT_BODY_LENGTH = 20,
 };
-_Static_assert(AT_BODY_LENGTH + 4 == QUO_FRAME_HEADER, "the header is packed");
-_Static_assert(QUO_FRAME_MAX <= UINT32_MAX, "a frame's length fits its field");
+static_assert(AT_BODY_LENGTH + 4 == QUO_FRAME_HEADER, "the header is packed");
+static_assert(QUO_FRAME_MAX <= UINT32_MAX, "a frame's length fits its field");
 
 /* Up to here copying the frame is cheaper than hashing it in pieces. */
 #define HASH_COPY_MAX 1024u

@@ -148,7 +148,7 @@ static uint8_t *put_bytes(uint8_t *out, struct quo_slice bytes)
 #include "quorate/messages.def"
 
 /* The largest message of each kind fits in a frame. */
-#define QUO_MESSAGE(NAME, name, type) _Static_assert(0
+#define QUO_MESSAGE(NAME, name, type) static_assert(0
 #define QUO_U8(field) +1
 #define QUO_U16(field) +2
 #define QUO_U32(field) +4

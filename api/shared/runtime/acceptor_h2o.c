@@ -18,7 +18,7 @@
 /* A peer number is a count of connections, so that none comes twice, above its slot. */
 #define SLOT_BITS 16
 #define SLOTS_MAX (QUO_NODE_CONNS_MAX + QUO_ACCEPTOR_MORE_MAX + QUO_NODES_MAX)
-_Static_assert(SLOTS_MAX <= 1u << SLOT_BITS, "a slot fits in a peer number");
+static_assert(SLOTS_MAX <= 1u << SLOT_BITS, "a slot fits in a peer number");
 
 struct connection {
     struct quo_link link;

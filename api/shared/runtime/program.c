@@ -36,7 +36,8 @@ static const struct argp_option options[] = {
     {0},
 };
 
-_Noreturn static void show_help(const struct quo_program *program, const struct argp_state *state)
+[[noreturn]] static void show_help(const struct quo_program *program,
+                                   const struct argp_state *state)
 {
     argp_state_help(state, stdout, ARGP_HELP_SHORT_USAGE | ARGP_HELP_LONG | ARGP_HELP_DOC);
     printf("\nAll settings with their defaults, in the form of a settings file. Environment "

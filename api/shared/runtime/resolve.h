@@ -4,7 +4,6 @@
 #ifndef QUORATE_RUNTIME_RESOLVE_H
 #define QUORATE_RUNTIME_RESOLVE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 

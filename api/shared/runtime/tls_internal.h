@@ -4,7 +4,6 @@
 
 #include <openssl/ssl.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "quorate/tls.h"
 

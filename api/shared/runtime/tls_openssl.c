@@ -221,7 +221,7 @@ static int on_alpn(SSL *ssl, const unsigned char **out, unsigned char *out_len,
 }
 
 /* What was written last in this thread, if it is as short as an alert. */
-static _Thread_local struct {
+static thread_local struct {
     uint8_t bytes[ALERT_MAX];
     size_t len;
 } written;

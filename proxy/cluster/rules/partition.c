@@ -331,7 +331,7 @@ static bool mutant_skips_waits(const struct quo_map *map, const struct quo_move_
     uint16_t waits = item->waits;
     for (uint8_t i = 0; i < entry->n; i++) {
         if (can_move_finish_without_replica(map, reports, entry, entry->replicas[i]))
-            waits &= (uint16_t) ~(1u << i);
+            waits &= (uint16_t)~(1u << i);
     }
     return waits == 0;
 }

@@ -5,7 +5,7 @@
 
 #define CHECK_DIGITS 8u
 
-_Static_assert(QUO_ELEMENT_KEY_MAX <= QUO_KEY_MAX, "the longest name and element fit in a key");
+static_assert(QUO_ELEMENT_KEY_MAX <= QUO_KEY_MAX, "the longest name and element fit in a key");
 
 size_t quo_element_prefix(struct quo_slice name, struct quo_slice element,
                           uint8_t out[QUO_ELEMENT_KEY_MAX])

@@ -4,9 +4,9 @@ enum { MARK_ENTRY = QUO_ENTRY_MARK, MARK_CLAIM = QUO_CLAIM_MARK };
 
 #define OPID_SIZE 16u
 
-_Static_assert(sizeof(struct quo_opid) == OPID_SIZE && OPID_SIZE == QUO_VERSION_SIZE,
-               "an operation is written like a version");
-_Static_assert(QUO_TIMELINE_KEY_MAX <= QUO_KEY_MAX, "the longest name leaves room for the rest");
+static_assert(sizeof(struct quo_opid) == OPID_SIZE && OPID_SIZE == QUO_VERSION_SIZE,
+              "an operation is written like a version");
+static_assert(QUO_TIMELINE_KEY_MAX <= QUO_KEY_MAX, "the longest name leaves room for the rest");
 
 /* Newest first in the order of bytes. */
 static struct quo_version mirror(struct quo_version version)

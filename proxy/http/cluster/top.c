@@ -8,7 +8,7 @@
 
 #define KEYS_SHOWN_MAX 100u
 
-_Static_assert(QUO_TRAFFIC_SECONDS == 10, "the last digit of a count is the tenths of its rate");
+static_assert(QUO_TRAFFIC_SECONDS == 10, "the last digit of a count is the tenths of its rate");
 
 static void put_rate_per_second(struct quo_json_writer *w, const char *name, uint64_t count)
 {

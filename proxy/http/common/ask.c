@@ -1,6 +1,7 @@
 #include "proxy/http/common/ask.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "proxy/http/syntax/sf.h"
@@ -110,7 +111,7 @@ static bool parse_duration(struct quo_slice text, enum quo_parameter parameter, 
     if (unit.len > 0 || scale == 0 ||
         !quo_query_parse_number(quo_slice(text.data, digits), &number))
         return false;
-    if (__builtin_mul_overflow(number, scale, ret_ms))
+    if (ckd_mul(ret_ms, number, scale))
         *ret_ms = UINT64_MAX;
     return true;
 }

@@ -5,9 +5,9 @@
 #define OPID_TEXT 32u
 #define SINCE_TEXT 16u
 
-_Static_assert(sizeof(struct quo_opid) == QUO_VERSION_SIZE, "both have one text");
-_Static_assert(OPID_TEXT == QUO_VERSION_TEXT && OPID_TEXT + SINCE_TEXT == QUO_OPERATION_ID_MAX,
-               "an id is an opid and a time");
+static_assert(sizeof(struct quo_opid) == QUO_VERSION_SIZE, "both have one text");
+static_assert(OPID_TEXT == QUO_VERSION_TEXT && OPID_TEXT + SINCE_TEXT == QUO_OPERATION_ID_MAX,
+              "an id is an opid and a time");
 
 bool quo_operation_id_of(const struct quo_response *response, struct quo_operation_id *ret)
 {

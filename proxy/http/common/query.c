@@ -1,5 +1,6 @@
 #include "proxy/http/common/query.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 
 #include "proxy/text/percent.h"
@@ -150,8 +151,7 @@ bool quo_query_parse_number(struct quo_slice text, uint64_t *ret)
 
         if (c < '0' || c > '9')
             return false;
-        if (__builtin_mul_overflow(value, 10u, &value) ||
-            __builtin_add_overflow(value, (uint64_t)(c - '0'), &value))
+        if (ckd_mul(&value, value, 10u) || ckd_add(&value, value, (uint64_t)(c - '0')))
             value = UINT64_MAX;
     }
     *ret = value;

@@ -47,7 +47,7 @@ enum quo_parameter {
     QUO_PARAMETER_COUNT
 };
 
-_Static_assert(QUO_PARAMETER_COUNT <= 32, "each parameter has a bit in an unsigned");
+static_assert(QUO_PARAMETER_COUNT <= 32, "each parameter has a bit in an unsigned");
 
 #define QUO_PARAMETER_BIT(name) (1u << QUO_PARAMETER_##name)
 /* The parameters that make up struct quo_ask. */

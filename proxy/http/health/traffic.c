@@ -98,10 +98,10 @@ bool quo_traffic_tick_report_schedule(struct quo_traffic *traffic,
     return is_due;
 }
 
-_Static_assert(QUO_NAMESPACES_MAX *(6 + 8 * QUO_TRAFFIC_COUNTS) +
-                       2 * QUO_TRAFFIC_KEYS_MAX * (6 + 8 + QUO_TRAFFIC_TEXT_MAX) + 1024 <=
-                   QUO_TRAFFIC_REPORT_MAX,
-               "the longest report fits, with 1 KiB for its first and last row");
+static_assert(QUO_NAMESPACES_MAX * (6 + 8 * QUO_TRAFFIC_COUNTS) +
+                      2 * QUO_TRAFFIC_KEYS_MAX * (6 + 8 + QUO_TRAFFIC_TEXT_MAX) + 1024 <=
+                  QUO_TRAFFIC_REPORT_MAX,
+              "the longest report fits, with 1 KiB for its first and last row");
 
 static void put_report_row(struct quo_text *out, uint32_t ns, const uint64_t *counts, uint8_t count,
                            struct quo_slice text)

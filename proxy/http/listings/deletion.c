@@ -33,7 +33,7 @@ static bool parse_timeline_trim(const struct quo_query_string *query, struct quo
     if (quo_query_has(query, QUO_PARAMETER_KEEP) && quo_query_has(query, QUO_PARAMETER_BEFORE))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "before and keep both say which entries stay: leave one of them out.");
-    _Static_assert(QUO_KEEP_MAX == 10000, "the sentence names it");
+    static_assert(QUO_KEEP_MAX == 10000, "the sentence names it");
     if (quo_query_has(query, QUO_PARAMETER_KEEP) &&
         (!quo_query_parse_number(query->values[QUO_PARAMETER_KEEP], &keep) || keep > QUO_KEEP_MAX))
         return quo_query_refuse_value(

@@ -1,3 +1,4 @@
+/* ccache:disable, because it does not notice when an embedded file changes. */
 #include "proxy/http/pages/files.h"
 
 #include <stdio.h>
@@ -5,44 +6,39 @@
 #include "proxy/text/base64.h"
 #include "quorate/sha256.h"
 
-/* The page is one document, and its parts follow each other in the program. The assembler looks for
- * them where the compiler looks for headers: in the root. */
-__asm__(".pushsection .rodata\n"
-        "quo_page_begin:\n"
-        ".incbin \"proxy/http/pages/browser/begin.html\"\n"
-        ".incbin \"proxy/http/pages/browser/style.css\"\n"
-        ".incbin \"proxy/http/pages/browser/body.html\"\n"
-        ".incbin \"proxy/http/pages/browser/common.js\"\n"
-        ".incbin \"proxy/http/pages/browser/login.js\"\n"
-        ".incbin \"proxy/http/pages/browser/charts.js\"\n"
-        ".incbin \"proxy/http/pages/browser/cluster.js\"\n"
-        ".incbin \"proxy/http/pages/browser/try.js\"\n"
-        ".incbin \"proxy/http/pages/browser/replicas.js\"\n"
-        ".incbin \"proxy/http/pages/browser/compare.js\"\n"
-        ".incbin \"proxy/http/pages/browser/keys.js\"\n"
-        ".incbin \"proxy/http/pages/browser/end.html\"\n"
-        "quo_page_end:\n"
-        ".popsection\n");
+/* The page is one document, in which these parts follow each other. */
+static const uint8_t html[] = {
+#embed "browser/begin.html" suffix(, )
+#embed "browser/style.css" suffix(, )
+#embed "browser/body.html" suffix(, )
+#embed "browser/common.js" suffix(, )
+#embed "browser/login.js" suffix(, )
+#embed "browser/charts.js" suffix(, )
+#embed "browser/cluster.js" suffix(, )
+#embed "browser/try.js" suffix(, )
+#embed "browser/replicas.js" suffix(, )
+#embed "browser/compare.js" suffix(, )
+#embed "browser/keys.js" suffix(, )
+#embed "browser/end.html" suffix(, )
+};
 
-/* Unless the compiler knows that the labels are local, it gives them all one address on arm64. */
-#define LOCAL __attribute__((visibility("hidden")))
-
-LOCAL extern const uint8_t quo_page_begin[], quo_page_end[];
+static const uint8_t openapi[] = {
+#embed "../../../api/http/openapi.yaml"
+};
 
 struct quo_slice quo_index_page_html(void)
 {
-    return quo_slice(quo_page_begin, (size_t)(quo_page_end - quo_page_begin));
+    return quo_slice(html, sizeof html);
 }
 
 /* Returns the text of the page between the first `tag` and the next `end`. */
 static struct quo_slice text_between(const char *tag, const char *end)
 {
-    const struct quo_slice page = quo_index_page_html();
-    const uint8_t *from = memmem(page.data, page.len, tag, strlen(tag));
+    const uint8_t *from = memmem(html, sizeof html, tag, strlen(tag));
 
     QUO_INVARIANT(from != NULL);
     from += strlen(tag);
-    const uint8_t *to = memmem(from, (size_t)(quo_page_end - from), end, strlen(end));
+    const uint8_t *to = memmem(from, (size_t)(html + sizeof html - from), end, strlen(end));
     QUO_INVARIANT(to != NULL);
     return quo_slice(from, (size_t)(to - from));
 }
@@ -73,15 +69,7 @@ bool quo_page_make_security_policy(struct quo_slice remote, char out[QUO_PAGE_PO
     return true;
 }
 
-__asm__(".pushsection .rodata\n"
-        "quo_openapi_begin:\n"
-        ".incbin \"api/http/openapi.yaml\"\n"
-        "quo_openapi_end:\n"
-        ".popsection\n");
-
-LOCAL extern const uint8_t quo_openapi_begin[], quo_openapi_end[];
-
 struct quo_slice quo_openapi_document(void)
 {
-    return quo_slice(quo_openapi_begin, (size_t)(quo_openapi_end - quo_openapi_begin));
+    return quo_slice(openapi, sizeof openapi);
 }

@@ -4,7 +4,7 @@ static struct quo_head_name *find(struct quo_head_names *names, const uint8_t *a
 {
     uint32_t slot = (uint32_t)((uintptr_t)at * UINT64_C(0x9e3779b97f4a7c15) >> 57);
 
-    _Static_assert(QUO_HEAD_NAMES == 1u << (64 - 57), "a hash is a slot");
+    static_assert(QUO_HEAD_NAMES == 1u << (64 - 57), "a hash is a slot");
     while (names->slots[slot].at != NULL && names->slots[slot].at != at)
         slot = (slot + 1) % QUO_HEAD_NAMES;
     return &names->slots[slot];

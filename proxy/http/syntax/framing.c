@@ -1,5 +1,6 @@
 #include "proxy/http/syntax/framing.h"
 
+#include <stdckdint.h>
 #include <strings.h>
 
 /* The limit on the bytes of one body's chunk extensions and trailers, which are ignored. */
@@ -176,8 +177,7 @@ static const char *parse_content_length(struct quo_slice value, struct framing_f
 
         if (c < '0' || c > '9')
             return "Content-Length is not one decimal number.";
-        if (__builtin_mul_overflow(ret->length, 10, &ret->length) ||
-            __builtin_add_overflow(ret->length, c - '0', &ret->length))
+        if (ckd_mul(&ret->length, ret->length, 10) || ckd_add(&ret->length, ret->length, c - '0'))
             ret->length = UINT64_MAX / 10 + 1; /* A further digit will overflow too. */
     }
     return fine;

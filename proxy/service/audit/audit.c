@@ -5,7 +5,7 @@
 #define TELL_EVERY_US UINT64_C(1000000)
 #define ITEM_SIZE (8u + QUO_VERSION_SIZE)
 
-_Static_assert(QUO_AUDIT_TOLD_MAX *ITEM_SIZE == 2400, "as messages.def has it");
+static_assert(QUO_AUDIT_TOLD_MAX * ITEM_SIZE == 2400, "as messages.def has it");
 
 void quo_audit_init(struct quo_service *service, const struct quo_audit_options *options)
 {

@@ -8,7 +8,7 @@
 #define PROXY_SHIFT 40u
 #define FIELD_MASK UINT64_C(0xff)
 
-_Static_assert(QUO_LOOPS_MAX <= FIELD_MASK && QUO_PROXIES_MAX < FIELD_MASK, "a node has room");
+static_assert(QUO_LOOPS_MAX <= FIELD_MASK && QUO_PROXIES_MAX < FIELD_MASK, "a node has room");
 
 /* A proxy that is not in the map has the number 0. */
 static uint32_t own_number(const struct quo_service *service)

@@ -8,9 +8,9 @@
 /* Rooms have a multiple of this, so that a record that grows a little stays where it is. */
 #define ROOM_STEP 256u
 
-_Static_assert((BUCKETS & (BUCKETS - 1)) == 0, "a mask finds the bucket");
-_Static_assert(QUO_KEY_MAX + QUO_WARM_RECORD_MAX + ROOM_STEP < QUO_WARM_BYTES_MAX,
-               "the largest entry fits");
+static_assert((BUCKETS & (BUCKETS - 1)) == 0, "a mask finds the bucket");
+static_assert(QUO_KEY_MAX + QUO_WARM_RECORD_MAX + ROOM_STEP < QUO_WARM_BYTES_MAX,
+              "the largest entry fits");
 
 struct quo_warm_entry {
     uint64_t hash;

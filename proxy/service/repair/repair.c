@@ -2,8 +2,8 @@
 
 #include "proxy/service/state.h"
 
-_Static_assert(QUO_REPAIR_RECORD_MAX <= QUO_OP_BUFFER,
-               "what is kept needs no allocation of its own");
+static_assert(QUO_REPAIR_RECORD_MAX <= QUO_OP_BUFFER,
+              "what is kept needs no allocation of its own");
 
 /* Those who wait for an answer come first. */
 static bool is_busy(const struct quo_service *service)

@@ -9,7 +9,7 @@
 
 struct quo_json_arena_block {
     struct quo_json_arena_block *next;
-    _Alignas(max_align_t) uint8_t bytes[];
+    alignas(max_align_t) uint8_t bytes[];
 };
 
 /* Blocks double, so that a small document costs little and a large one few of them. */
@@ -29,7 +29,7 @@ static bool add_block(struct quo_json_arena *arena, size_t at_least)
 
 void *quo_json_arena_alloc(struct quo_json_arena *arena, size_t size)
 {
-    const size_t align = _Alignof(max_align_t);
+    const size_t align = alignof(max_align_t);
 
     QUO_REQUIRE(size <= SIZE_MAX / 2);
     size = (size + align - 1) / align * align;

@@ -1,6 +1,5 @@
 #include "proxy/text/json/tree.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <yajl/yajl_parse.h>

@@ -176,7 +176,7 @@ void quo_handle_digest(struct quo_server *server, uint64_t peer, uint64_t id, st
     struct quo_digesting *digesting = NULL;
     if (is_settled(server, asked.partition, &entry) && !server->draining &&
         server->background->digesting == NULL)
-        digesting = aligned_alloc(_Alignof(struct quo_digesting), sizeof *digesting);
+        digesting = aligned_alloc(alignof(struct quo_digesting), sizeof *digesting);
     if (digesting == NULL) {
         refuse(server, peer, id, QUO_BUSY);
         return;

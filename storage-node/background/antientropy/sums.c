@@ -12,7 +12,7 @@
 #define SHARED_MIN 4u
 #define MUCH_LATER 60u
 
-_Static_assert(QUO_SUMS_SIZE == 8 * 64, "one bit of a word for each sum");
+static_assert(QUO_SUMS_SIZE == 8 * 64, "one bit of a word for each sum");
 
 struct sums {
     uint64_t of[64]; /* partition i is in sum i % 64 */

@@ -18,8 +18,8 @@
 #define QUO_HEAL_AFTER_MS 65000u   /* the time between finding damage and healing it */
 #define QUO_HEAL_PAUSE_US 2000000u /* the pause before a postponed hole is tried again */
 
-_Static_assert(QUO_HEAL_AFTER_MS >= QUO_TIMEOUT_MAX_MS + QUO_SKEW_MAX_MS,
-               "no operation outlives the wait");
+static_assert(QUO_HEAL_AFTER_MS >= QUO_TIMEOUT_MAX_MS + QUO_SKEW_MAX_MS,
+              "no operation outlives the wait");
 
 struct quo_healing {
     struct quo_server *server;

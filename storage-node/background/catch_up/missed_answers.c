@@ -15,8 +15,8 @@
  * they stopped. This many lines before the start are searched for those. */
 #define LINES_BEFORE_START 100000u
 
-_Static_assert(QUO_MISSED_LEAVES_SIZE == 4 * QUO_TREE_BRANCHES * QUO_TREE_LEAVES, "be32 for each");
-_Static_assert(QUO_MISSED_ITEM_OVERHEAD <= QUO_RANGE_ENTRY_HEADER, "items are not longer");
+static_assert(QUO_MISSED_LEAVES_SIZE == 4 * QUO_TREE_BRANCHES * QUO_TREE_LEAVES, "be32 for each");
+static_assert(QUO_MISSED_ITEM_OVERHEAD <= QUO_RANGE_ENTRY_HEADER, "items are not longer");
 
 struct quo_missed_answer {
     struct quo_missed_answer *next;

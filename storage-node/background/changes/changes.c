@@ -32,7 +32,7 @@ void quo_changes_queue_gap_or_break(struct quo_server *server, enum quo_line_fla
 
 void quo_changes_record_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1])
 {
-    _Static_assert(QUO_REPLICAS_MAX < 8, "each number of replicas has a byte");
+    static_assert(QUO_REPLICAS_MAX < 8, "each number of replicas has a byte");
     struct quo_changes *changes = &server->background->changes;
     for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
         const uint8_t known = quo_change_line_lost_replica_count(changes->losses, n);

@@ -8,7 +8,7 @@
 #define DAY_MS UINT64_C(86400000)
 #define AGES_AHEAD 8u /* An entry lies ahead by at most so many days, or ages of its record. */
 
-_Static_assert(TIME_AT + 16 == QUO_EXPIRY_KEY_LEN, "a key ends with a time and a number");
+static_assert(TIME_AT + 16 == QUO_EXPIRY_KEY_LEN, "a key ends with a time and a number");
 
 uint64_t quo_expiry_entry_ms(uint64_t gone_ms, uint64_t written_ms, uint64_t now_ms)
 {

@@ -282,8 +282,8 @@ void quo_floors_ask(struct quo_server *server, struct quo_data_request *request,
         return;
     }
     enum quo_floor_stage stage = (enum quo_floor_stage)asked->stage;
-    const struct quo_version floor[] = {
-        [QUO_FLOORS_PLAIN] = asked->floor, [QUO_FLOORS_CAS] = asked->cas_floor};
+    const struct quo_version floor[] = {[QUO_FLOORS_PLAIN] = asked->floor,
+                                        [QUO_FLOORS_CAS] = asked->cas_floor};
     struct quo_floors floors[QUO_FLOOR_SETS];
     memcpy(floors, server->partitions[request->partition].floors, sizeof floors);
     enum quo_status status = admit(server, request, asked);

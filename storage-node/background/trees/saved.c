@@ -37,7 +37,7 @@
 #define EARLIER_FORMAT 3u
 #define UNSAVED_BYTES_MAX ((size_t)256 * 1024) /* bytes of unsaved trees written per group */
 
-_Static_assert(HEAD_LEN + QUO_REPLICAS_MAX * TREE_LEN_MAX <= QUO_TREES_SCRATCH, "all trees fit");
+static_assert(HEAD_LEN + QUO_REPLICAS_MAX * TREE_LEN_MAX <= QUO_TREES_SCRATCH, "all trees fit");
 
 /* The digest covers each namespace's id and number of replicas, which decide a record's tree. */
 static uint64_t namespaces_digest(const struct quo_server *server, uint8_t format)

@@ -10,7 +10,6 @@
 
 #include <rocksdb/c.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "quorate/base.h"

@@ -6,7 +6,6 @@
 #ifndef QUORATE_TESTS_BENCH_JUDGE_H
 #define QUORATE_TESTS_BENCH_JUDGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -36,7 +36,7 @@ static void send_request(struct client *client)
                                "redis.call('SET', KEYS[1], ARGV[2])";
     const char *name = client->name;
 
-    _Static_assert(VALUE_HEAD == 32, "as the script has it");
+    static_assert(VALUE_HEAD == 32, "as the script has it");
     if (client->step == STEP_READ) {
         send_command(client, '2', (const char *[]){"GET", name, NULL});
         return;

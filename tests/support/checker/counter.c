@@ -40,7 +40,7 @@ struct sums {
     struct sum {
         uint64_t time;
         int64_t up, down; /* of the positive and of the negative ones, up to and with this */
-    } * list;
+    } *list;
 };
 
 static int by_time(const void *a, const void *b)

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <yajl/yajl_tree.h>
 
@@ -23,7 +24,7 @@ bool quo_history_holds(const struct quo_history_op *op, int64_t held)
         return held == op->expected;
     if (op->type != QUO_HISTORY_ADD)
         return true;
-    return !__builtin_add_overflow(held, op->by, &sum) && sum >= op->min && sum <= op->max;
+    return !ckd_add(&sum, held, op->by) && sum >= op->min && sum <= op->max;
 }
 
 struct reader {

@@ -4,7 +4,6 @@
 #ifndef QUORATE_TESTS_FEWEST_MOVES_H
 #define QUORATE_TESTS_FEWEST_MOVES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -199,7 +199,7 @@ TEST(a_thousand_nodes_are_planned_for)
 {
     struct quo_node_load *nodes = calloc(LARGE_NODES + 1, sizeof *nodes);
     struct quo_zone *zones = calloc(LARGE_NODES + 1, sizeof *zones);
-    uint16_t(*holders)[QUO_REPLICAS_MAX] = calloc(LARGE_PARTITIONS, sizeof *holders);
+    uint16_t (*holders)[QUO_REPLICAS_MAX] = calloc(LARGE_PARTITIONS, sizeof *holders);
     struct quo_balance balance = {.nodes = nodes,
                                   .node_count = LARGE_NODES,
                                   .partition_count = LARGE_PARTITIONS,

@@ -5,7 +5,7 @@
 #include "proxy/cluster/state/etcd/client_curl.c" /* NOLINT(bugprone-suspicious-include) */
 #include "tests/unit/plans/fake_etcd.h"
 
-static __typeof__(libcurl.easy_getinfo) real_getinfo;
+static typeof(libcurl.easy_getinfo) real_getinfo;
 
 static CURLcode getinfo_of_8_7(CURL *curl, CURLINFO info, ...)
 {

@@ -356,7 +356,7 @@ static inline void links_set(struct cluster *c, bool up)
 static inline void cluster_prepare(struct cluster *c, uint64_t seed)
 {
     static const uint64_t replicas[] = {SELF, SECOND, THIRD, STRANGER};
-    _Static_assert(NODES <= QUO_COUNT(replicas), "each has an id");
+    static_assert(NODES <= QUO_COUNT(replicas), "each has an id");
     *c = (struct cluster){.seed = seed, .mono_us = 1000000};
     c->packets_end = &c->packets;
     c->map = calloc(1, sizeof *c->map);

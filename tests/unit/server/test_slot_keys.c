@@ -5,7 +5,7 @@
 enum { MANY = QUO_RING_KEYED_WANTED + 1, NOTED = MANY - QUO_RING_KEYED_WANTED / 2 };
 #define TO_COUNTER                                                                                 \
     ROUTED, .ns = NS_COUNTERS, .kind = QUO_KIND_CRDT, .key = BYTES("\0\1c"), .since = HLC(0),      \
-            .by = 1
+        .by = 1
 
 AROUND_EACH_TEST(serving_setup, scripted_teardown);
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <libconfig.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -116,8 +117,8 @@ static bool parse_number(const char *text, uint64_t *ret)
     if (*text == '\0')
         return false;
     for (; *text != '\0'; text++) {
-        if (*text < '0' || *text > '9' || __builtin_mul_overflow(number, 10, &number) ||
-            __builtin_add_overflow(number, (uint64_t)(*text - '0'), &number))
+        if (*text < '0' || *text > '9' || ckd_mul(&number, number, 10) ||
+            ckd_add(&number, number, (uint64_t)(*text - '0')))
             return false;
     }
     *ret = number;

@@ -3,7 +3,6 @@
 #define QUORATE_RUNTIME_CONFIG_PARSE_H
 
 #include <libconfig.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Requires an initialised config, which the caller destroys in any case. On failure, returns false

@@ -1,5 +1,7 @@
 #include "api/shared/runtime/config/scan.h"
 
+#include <stdckdint.h>
+
 #include "quorate/base.h"
 
 static void step(struct quo_config_scanner *s)
@@ -85,8 +87,8 @@ static bool number_fits(const char *at)
         at += 2;
     }
     for (int digit; (digit = digit_value(*at, base)) >= 0; at++) {
-        wrapped |= __builtin_mul_overflow(number, (uint64_t)base, &number);
-        wrapped |= __builtin_add_overflow(number, (uint64_t)digit, &number);
+        wrapped |= ckd_mul(&number, number, (uint64_t)base);
+        wrapped |= ckd_add(&number, number, (uint64_t)digit);
     }
     if (*at == '.' || (base == 10 && (*at == 'e' || *at == 'E')))
         return true;

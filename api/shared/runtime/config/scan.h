@@ -2,7 +2,6 @@
 #ifndef QUORATE_API_RUNTIME_CONFIG_SCAN_H
 #define QUORATE_API_RUNTIME_CONFIG_SCAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "quorate/status.h"
