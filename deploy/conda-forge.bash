@@ -6,6 +6,15 @@ find_micromamba() {
     type -P micromamba || { [ -x "${MAMBA_EXE:-}" ] && echo "$MAMBA_EXE"; }
 }
 
+# Ends the script if micromamba is missing, and says how to get it.
+require_micromamba() { # WHAT-IT-IS-FOR
+    find_micromamba >/dev/null && return
+    echo "$1 That needs micromamba, which is a single file. Put it on the PATH, as" \
+        "https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html" \
+        "shows, and run this command again." >&2
+    exit 1
+}
+
 # The user's settings still say how to reach conda-forge, but not what is installed. Their pins would
 # conflict with these releases, and a linked file would vanish with their cache of packages.
 install_from_conda_forge() { # PREFIX PACKAGE...

@@ -14,11 +14,12 @@ from releases import call
 
 # Debian's slim image leaves out the same files.
 SLIM = "path-exclude /usr/share/doc/*\npath-include /usr/share/doc/*/copyright\n"
+AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 
 
 class Buildah:
     def __init__(self, folder: pathlib.Path) -> None:
-        other_systems.require("buildah")
+        other_systems.require("buildah", "micromamba")
         self.folder = folder
         # By default, buildah asks for higher limits than this process may have.
         limits = ["nofile={}:{}".format(*resource.getrlimit(resource.RLIMIT_NOFILE)),
@@ -40,7 +41,11 @@ class Buildah:
         self.call("from", "--name=base", "scratch")
         self.call("add", "base", base, "/")
         self.call("config", "--env", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "base")
-        self.call("commit", "--rm", "base", "docker.io/library/debian:12-slim")
+        self.call("commit", "base", "docker.io/library/debian:12-slim")
+        # With these two files, it also stands in for the image of micromamba.
+        self.call("add", "base", call("which", "micromamba").strip(), "/usr/bin/micromamba")
+        self.call("add", "base", AUTHORITIES, AUTHORITIES)
+        self.call("commit", "--rm", "base", "docker.io/mambaorg/micromamba:2")
 
     def build(self, target: str, *options: str) -> None:
         self.call("bud", "--layers", "--format=docker", "--pull-never", "--target", target,

@@ -1,6 +1,5 @@
 """Makes the archive and the Debian packages of a build."""
 import fcntl
-import os
 import pathlib
 import re
 import shutil
@@ -31,9 +30,8 @@ def _package(sources: pathlib.Path, build: pathlib.Path, folder: pathlib.Path,
         if not note.exists() or note.read_text(encoding="utf-8") != inputs:
             note.unlink(missing_ok=True)
             shutil.rmtree(kept, ignore_errors=True)
-            # Debian's python3 begins quicker than another that may come first.
             call(sources / "deploy" / "package", *options, "--build", build, kept,
-                 PATH=f"/usr/bin:{os.environ['PATH']}", DPKG_DEB_COMPRESSOR_TYPE="none")
+                 DPKG_DEB_COMPRESSOR_TYPE="none")
             note.write_text(inputs, encoding="utf-8")
         folder.mkdir(parents=True, exist_ok=True)
         return [pathlib.Path(shutil.copy(path, folder)) for path in kept.iterdir()]

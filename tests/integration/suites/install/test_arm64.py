@@ -18,6 +18,7 @@ from hosts import other_systems
 from releases import PROGRAMS, call, compile_in
 
 TRIPLET = "aarch64-linux-gnu"
+CLANG = ["clang-22", f"--target={TRIPLET}"]  # Debian's GCC for arm64 is too old.
 FOLDER = BIN / "arm64"
 PRINT_SIZES = """#include <stdio.h>
 #include "proxy/http/pages/files.h"
@@ -55,14 +56,14 @@ def make_libraries() -> pathlib.Path:
 @unittest.skipIf(platform.machine() == "aarch64", "all other tests run on arm64 here")
 class Arm64(unittest.TestCase):
     def test_under_qemu(self):
-        other_systems.require(f"{TRIPLET}-gcc", "qemu-aarch64-static")
+        other_systems.require(CLANG[0], "qemu-aarch64-static")
         root, build = make_libraries(), FOLDER / "build"
         libraries = f"{root}/usr/lib/{TRIPLET}:{root}/lib/{TRIPLET}"
         compile_in(build, ROOT, [
             "-DQUO_TESTS=OFF", "-DCMAKE_SYSTEM_NAME=Linux", "-DCMAKE_SYSTEM_PROCESSOR=aarch64",
-            f"-DCMAKE_C_COMPILER={TRIPLET}-gcc", f"-DCMAKE_SYSROOT={root}",
+            f"-DCMAKE_C_COMPILER={';'.join(CLANG)}", f"-DCMAKE_SYSROOT={root}",
             "-DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=NEVER", "-DCMAKE_COMPILE_WARNING_AS_ERROR=ON",
-            f"-DCMAKE_EXE_LINKER_FLAGS=-Wl,-rpath-link,{libraries}"],
+            "-DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=lld"],
             PKG_CONFIG_SYSROOT_DIR=str(root),
             PKG_CONFIG_LIBDIR=f"{root}/usr/lib/{TRIPLET}/pkgconfig:{root}/usr/share/pkgconfig")
         for program in PROGRAMS:
@@ -77,12 +78,13 @@ class Arm64(unittest.TestCase):
 
     def run_program(self, source, *files):
         """Compiles it with the optimisation of a release, and returns what it prints."""
-        other_systems.require(f"{TRIPLET}-gcc", "qemu-aarch64-static")
-        gcc = [f"{TRIPLET}-gcc", "-O3", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/include"]
+        other_systems.require(CLANG[0], "qemu-aarch64-static")
+        cc = [*CLANG, "-std=gnu23", "-fuse-ld=lld", "-O3", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}",
+              f"-I{ROOT}/include"]
         with tempfile.TemporaryDirectory() as folder:
             pathlib.Path(folder, "main.c").write_text(source)
-            call(*gcc, "-shared", "-o", f"{folder}/clock.so", ROOT / "tests/support/clock.c")
-            call(*gcc, "-ffunction-sections", "-Wl,--gc-sections", "-o", f"{folder}/main",
+            call(*cc, "-shared", "-o", f"{folder}/clock.so", ROOT / "tests/support/clock.c")
+            call(*cc, "-ffunction-sections", "-Wl,--gc-sections", "-o", f"{folder}/main",
                  f"{folder}/main.c", *files)
             return call("qemu-aarch64-static", "-L", f"/usr/{TRIPLET}", "-E",
                         f"LD_PRELOAD={folder}/clock.so", f"{folder}/main")

@@ -16,7 +16,7 @@ from cluster import BIN
 
 PRESETS = {"version": 6, "configurePresets": [{
     "name": "release", "generator": "Ninja", "binaryDir": "${sourceDir}/build/${presetName}"}]}
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(small LANGUAGES NONE)
 """
 
@@ -96,7 +96,8 @@ class WithoutApt(unittest.TestCase):
                 "tail uname".split():
             (self.folder / "bin" / tool).symlink_to(shutil.which(tool))
         program = self.add_program("mamba", 'echo "$@"; exit 1')
-        for command in ["deploy/fetch-tools"], ["deploy/fetch-rocksdb", self.folder]:
+        for command in (["deploy/fetch-tools"], ["deploy/fetch-compiler"],
+                        ["deploy/fetch-rocksdb", self.folder]):
             self.assertRegex(self.fails(*command, PATH=self.folder / "bin", MAMBA_EXE=program),
                              "create .* --no-pin .* --override-channels")
 
@@ -122,10 +123,17 @@ class WithoutApt(unittest.TestCase):
 
     def test_releases_that_are_too_old_lead_to_conda_forge(self):
         (self.folder / "micromamba").symlink_to("/bin/false")
-        for program, says, words in (("pkg-config", "6.11.4", "RocksDB 6.11.4"),
-                                     ("cmake", "cmake version 3.22.1", "CMake 3.22.1")):
+        # Each round adds a fault that is noticed before the earlier ones.
+        self.add_program("cc", "echo 16")
+        self.add_program("cmake", "echo cmake version 4.4.0")
+        self.add_program("node", "echo v26.0.0")
+        for program, says, words in (
+                ("pkg-config", "6.11.4", "RocksDB 6.11.4"),
+                ("node", "v20.20.2", "Node.js 20.20.2.*needs 26.*fetch-compiler"),
+                ("cmake", "cmake version 4.3.9", "CMake 4.3.9.*needs 4.4.*fetch-compiler"),
+                ("cc", "12", "GCC 12.*needs 16.*fetch-compiler"), ("cc", "", "no GCC")):
             self.add_program(program, f"echo {says}")
-            self.assertRegex(self.fails("deploy/install-packages", "--or-fetch", "build",
+            self.assertRegex(self.fails("deploy/install-packages", "--or-fetch", "build", "test",
                                         PATH=f"{self.folder}:/usr/bin"),
                              f"(?s){words}.*micromamba could not install")
 

@@ -50,7 +50,8 @@ class Containerfile(unittest.TestCase):
     def test_variables_are_settings(self) -> None:
         text = (FOLDER / "Containerfile").read_text(encoding="utf-8")
         text = re.sub(r"(?s)AS develop\n.*?\nFROM", "", text)  # Its variables are for tests/run.
-        named = set(re.findall(r"(?m)^ENV (\w+)=", text)) - {"QUORATE_DATA", "QUORATE_LISTEN"}
+        named = set(re.findall(r"(?m)^ENV (\w+)=", text)) - {"PATH"}
+        named -= {"QUORATE_DATA", "QUORATE_LISTEN"}
         self.assertEqual(len(named), 2)
         self.assertLessEqual(named, variables_of("quorate-node") | variables_of("quorate-proxy"))
 
