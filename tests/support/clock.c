@@ -292,7 +292,10 @@ static struct timespec timespec_of(int64_t ns)
 
 int clock_gettime(clockid_t clock, struct timespec *ret_time)
 {
-    find_real();
+    /* A sanitizer's allocator asks for the time before constructors run, and dlsym() would call it
+     * again. */
+    if (REAL(clock_gettime) == NULL)
+        return (int)syscall(SYS_clock_gettime, clock, ret_time);
     if (page == NULL || !is_clock_of_time(clock))
         return REAL(clock_gettime)(clock, ret_time);
     *ret_time = timespec_of(now(clock));

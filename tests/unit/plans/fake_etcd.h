@@ -166,7 +166,7 @@ static inline int fake_etcd_bind(int *ret_port)
     socklen_t size = sizeof address;
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-    QUO_REQUIRE(fd >= 0);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): it fails if socket() has. */
     assert_int_equal(bind(fd, (struct sockaddr *)&address, size), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &size), 0);
     *ret_port = ntohs(address.sin_port);
