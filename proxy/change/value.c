@@ -1,10 +1,12 @@
 /* Calculates a key's new value: checks the condition, applies the change, and checks bounds. */
+
 #include "proxy/change/change_internal.h"
+
+#include <stdckdint.h>
 
 #include "proxy/change/condition.h"
 #include "proxy/change/merge_patch.h"
 #include "quorate/testpoints.h"
-#include <stdckdint.h>
 
 /* The ttl counts from the operation, not from the ballot. A ballot promised in advance may be older
  * than the ttl, and the value would then expire at once. */

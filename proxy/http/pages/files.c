@@ -1,4 +1,5 @@
-/* ccache:disable, because it does not notice when an embedded file changes. */
+/* ccache notices a changed embedded file only if it runs the preprocessor. It does so for every
+ * source that has the word __TIME__, as this comment does. */
 #include "proxy/http/pages/files.h"
 
 #include <stdio.h>

@@ -31,7 +31,7 @@ typedef uint32_t khiter_t;
     }
 
 #define KH_NEVER_USED 2u
-#define kh_flags(map, i) ((map)->flags[(i) >> 4] >> (((i)&15u) << 1) & 3u)
+#define kh_flags(map, i) ((map)->flags[(i) >> 4] >> (((i) & 15u) << 1) & 3u)
 #define khash_t(name) kh_##name##_t
 #define kh_exist(map, i) (kh_flags(map, i) == 0)
 #define kh_get(name, map, key) kh_get_##name(map, key)
