@@ -54,6 +54,13 @@ class BuildFolder(unittest.TestCase):
                                 r"\1/home/quorate/tools-0123abcd/bin/cmake", cache.read_text()))
         self.assertIn("is built anew", self.configure(self.project))
 
+    def test_a_folder_of_an_older_cmake_forgets_its_tools(self):
+        self.configure(self.project)
+        cache = self.project / "build" / "x" / "CMakeCache.txt"
+        cache.write_text(re.sub(r"(?m)^(CMAKE_CACHE_MAJOR_VERSION:INTERNAL=).*", r"\g<1>3",
+                                cache.read_text()))
+        self.assertIn("with CMake 3.", self.configure(self.project))
+
 
 class WithoutApt(unittest.TestCase):
     """test_any_linux.py goes the whole way. These are the failures on it."""
@@ -129,9 +136,10 @@ class WithoutApt(unittest.TestCase):
         self.add_program("node", "echo v26.0.0")
         for program, says, words in (
                 ("pkg-config", "6.11.4", "RocksDB 6.11.4"),
-                ("node", "v20.20.2", "Node.js 20.20.2.*needs 26.*fetch-compiler"),
-                ("cmake", "cmake version 4.3.9", "CMake 4.3.9.*needs 4.4.*fetch-compiler"),
-                ("cc", "12", "GCC 12.*needs 16.*fetch-compiler"), ("cc", "", "no GCC")):
+                ("node", "v20.20.2", "Node.js 20.20.2.*needs 26"),
+                ("cmake", "cmake version 4.3.9", "CMake 4.3.9.*needs 4.4"),
+                ("cc", "12", "GCC 12.*needs 16"), ("cc", "clang 19", "Clang 19.*needs 22"),
+                ("cc", "", "no GCC")):
             self.add_program(program, f"echo {says}")
             self.assertRegex(self.fails("deploy/install-packages", "--or-fetch", "build", "test",
                                         PATH=f"{self.folder}:/usr/bin"),
