@@ -43,6 +43,7 @@ def make_libraries() -> pathlib.Path:
     shutil.rmtree(new, ignore_errors=True)
     FOLDER.mkdir(exist_ok=True)
     wanted = [name for name in other_systems.packages_of("build") if name.endswith("-dev")]
+    wanted.append("libgcc-12-dev")  # Clang links its start files and libgcc.
     other_systems.make_system(new, "bookworm", "--variant=extract", "--architectures=arm64",
                               "--skip=check/qemu", f"--include={','.join(wanted)}")
     for link in [path for path in new.rglob("*.so*") if path.is_symlink()]:
