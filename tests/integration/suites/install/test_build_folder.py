@@ -145,6 +145,17 @@ class WithoutApt(unittest.TestCase):
                                         PATH=f"{self.folder}:/usr/bin"),
                              f"(?s){words}.*micromamba could not install")
 
+    def test_packaging_with_an_old_cmake_names_the_remedy_and_fetches_nothing(self):
+        copy = self.folder / "copy"
+        shutil.copytree(ROOT / "deploy", copy / "deploy")
+        shutil.copy(ROOT / "CMakeLists.txt", copy)
+        self.add_program("cmake", "echo cmake version 3.25.1")
+        self.add_program("micromamba", "echo fetching; exit 1")
+        said = self.fails(copy / "deploy/package", "--system-rocksdb",
+                          PATH=f"{self.folder}:/usr/bin")
+        self.assertRegex(said, "needs CMake 4.4, and the PATH has 3.25.1. deploy/fetch-compiler")
+        self.assertNotIn("fetching", said)
+
     def test_missing_and_altered_sources_of_h2o_are_refused(self):
         build = ("deploy/build-h2o", "/nowhere", self.folder / "h2o")
         self.assertIn("could not be got", self.fails(*build, QUORATE_H2O_SOURCE=self.folder))
