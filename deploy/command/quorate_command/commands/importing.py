@@ -15,7 +15,7 @@ from quorate_command.cluster.namespaces import choose, list_namespaces
 from quorate_command.cluster.wire import VALUE_MAX
 from quorate_command.copies.restore.bookings import MARKED, REPLAYED, UNMARKED
 from quorate_command.copies.restore.fence import own_fence
-from quorate_command.copies.restore.remaining import refuse_late, tell_remaining
+from quorate_command.copies.restore.remaining import refuse_late, refuse_recount, tell_remaining
 from quorate_command.copies.restore.sending import Sender
 from quorate_command.tables.encoding import choose_encoding, open_text
 from quorate_command.tables.exports import Export
@@ -23,7 +23,7 @@ from quorate_command.tables.formats import BATCH, find_format, has_lines
 from quorate_command.tables.lines import (EXAMPLE, LINE_MAX, Item, body_of, key_of, read_lines,
                                           split_lines)
 from quorate_command.tables.options import NO_SIDE, Options, Side
-from quorate_command.tables.rules import Demands, check_file
+from quorate_command.tables.rules import Demands
 from quorate_command.tables.stream import JsonStream
 from quorate_command.tables.table import Table
 from quorate_command.terminal.formats import duration, escaped
@@ -52,6 +52,9 @@ def register(subparsers) -> None:
                         help="say what would be written, and write nothing; needs no proxy")
     parser.add_argument("--allow-empty", action="store_true",
                         help="accept an empty file, which an export can leave if it fails early")
+    parser.add_argument("--allow-recount", action="store_true",
+                        help="accept what another import would do again: --add without markers, "
+                             "and lines that add, append or shorten a timeline")
     parser.add_argument("--consul", action="store_true",
                         help="read a list of keys and values as Consul's, with values in base64, "
                              "even if it has no flags")
@@ -113,9 +116,6 @@ def add_booking_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--markers", metavar="PREFIX",
                        help="with --together, each booking also creates a key of this prefix and "
                             "its name, and is left out if that exists")
-    group.add_argument("--allow-recount", action="store_true",
-                       help="add without markers, although another import of the same rows can "
-                            "then count them again; or import remaining lines too late")
     group.add_argument("--one-currency", action="store_true",
                        help="all amounts are in one currency, although a column names several")
     group.add_argument("--allow-unbalanced", action="store_true",
@@ -299,17 +299,23 @@ def import_lines(client: Client, args: argparse.Namespace, file: IO[bytes], begi
             return read_lines(lines, where)
         first = begin if begin.endswith(b"\n") else begin + next(lines, b"")
         return read_lines(chain(io.BytesIO(first), lines), where)
+
+    def admit(item: Item) -> Item:
+        return item if args.allow_recount else refuse_recount(item, where)
     # Reading the first line refuses files of other formats, for which the options may be right.
     if options != Options() and any(read()):
         raise Misuse(f"{where} has JSON lines, but one of the options is only for tables\n"
                      "  What to do: leave it out.")
+    if not can_seek and not args.check:  # a pipe can be read only once
+        return write(client, args, lambda: map(admit, read()), where, "lines")
+    try:
+        demands = Demands(read(), where, admit)
+    except Failure as failure:
+        raise Failure(f"{failure}\n  Nothing was written.") from None
     if args.check:
-        print(f"{where}: {quantity(Demands(read(), where).lines, 'JSON lines')}, all of them "
-              "writes. Nothing was written.")
+        print(f"{where}: {quantity(demands.lines, 'JSON lines')}, all of them writes. Nothing was "
+              "written.")
         return 0
-    if not can_seek:  # a pipe can be read only once
-        return write(client, args, read, where, "lines")
-    demands = check_file(file, where)
     return write(client, args, read, where, "lines", demands.lines, demands.check)
 
 
@@ -380,7 +386,7 @@ def write(client: Client, args: argparse.Namespace, read: Callable[[], Iterable[
                                 markers=args.markers or "")
                 sender.unit = "record" if what == "records" else "line"
                 retention = namespace.get("idempotency_retention", 0)
-                sender.send(read() if args.allow_recount else refuse_late(read(), where, retention))
+                sender.send(refuse_late(read(), where, retention))
     except (Failure, KeyboardInterrupt) as end:
         # The requests in flight have ended by now, so the count of lines is final.
         if sender is None or progress.lines == 0 and not (sender.counts_twice and any(

@@ -4,11 +4,11 @@ The proxy has the last word: it also knows the data, and which levels go with wh
 """
 import datetime
 import re
-from typing import IO, Any, Callable, Dict, Iterable, Optional, Tuple
+from typing import Any, Callable, Dict, Iterable, Optional, Tuple
 
 from quorate_command.cluster.client import Failure, printable
 from quorate_command.cluster.wire import VALUE_MAX, dump
-from quorate_command.tables.lines import Item, body_of, key_of, read_lines, split_lines
+from quorate_command.tables.lines import Item, body_of, key_of
 
 KEY_MAX, NAME_MAX = 4096, 1024  # bytes
 ELEMENTS_MAX, ELEMENT_MAX = 256, 1024
@@ -146,9 +146,11 @@ def find_kinds(item: Item) -> Tuple[str, ...]:
 
 
 class Demands:
-    """A file's demands on a namespace. Raises Failure if no namespace would accept some line."""
+    """A file's demands on a namespace. Raises Failure if no namespace would accept some line.
+    `inspect` gets each valid line, and may raise Failure too."""
 
-    def __init__(self, items: Iterable[Item], where: str) -> None:
+    def __init__(self, items: Iterable[Item], where: str,
+                 inspect: Callable[[Item], object] = lambda _: None) -> None:
         self.where, self.lines = where, 0
         # Each maps to the first line that needs one of these kinds.
         self._kinds: Dict[Tuple[str, ...], int] = {}
@@ -163,6 +165,7 @@ class Demands:
                 fault = f"its value is longer than {VALUE_MAX} bytes"
             if fault:
                 raise Failure(f"{where}, line {item.line}: {printable(fault)}")
+            inspect(item)
             self.lines += 1
             self._kinds.setdefault(find_kinds(item), item.line)
             if size > self._largest[0]:
@@ -183,14 +186,3 @@ class Demands:
                           f"takes up to {namespace['value_max']}\n  What to do: shorten it, or "
                           f"allow more: quorate namespace set {name} --value-max {size}\n"
                           "  Nothing was written.")
-
-
-def check_file(file: IO[bytes], where: str) -> Demands:
-    """Checks all lines, and rewinds the file."""
-    start = file.tell()
-    try:
-        demands = Demands(read_lines(split_lines(file), where), where)
-    except Failure as failure:
-        raise Failure(f"{failure}\n  Nothing was written.") from None
-    file.seek(start)
-    return demands

@@ -47,6 +47,7 @@ def line(op, key, **members):
     return json.dumps({"op": op, "ns": "any", "key": key, **members}).encode()
 
 
+RECOUNT = ["--allow-recount"]
 GOOD = line("put", "a", value="1")
 BOOK = ["--key-column=account", "--add=amount", "--together=booking", "--allow-unbalanced"]
 
@@ -120,26 +121,47 @@ class Import(unittest.TestCase):
         writes = [{"op": "add", "ns": "bank", "key": "array", "by": by} for by in (1, 2)]
         for data, from_pipe in ((json.dumps(writes).encode(), False),
                                 (json.dumps(writes, indent=2).encode("utf-16"), True)):
-            self.assertIn("2 lines", self.take(data, from_pipe=from_pipe))
+            self.assertIn("2 lines", self.take(data, from_pipe=from_pipe, options=RECOUNT))
             self.assertIn("--documents", self.take(data, status=2, options=["--key-column=key"]))
         for data, said in (data[:-4], "truncated"), (json.dumps([*writes, 5]).encode(), "line 3"):
-            self.assertIn(said, self.take(data, status=1, from_pipe=True))
+            self.assertIn(said, self.take(data, status=1, from_pipe=True, options=RECOUNT))
         self.assertEqual(self.client.get("array").body, b"6")
+
+    def test_what_would_count_again_needs_a_decision(self) -> None:
+        first, named = line("put", "undecided", value="x"), {"idempotency-key": 32 * "e"}
+        for one in (line("add", "undecided", by=5), line("add", "undecided", by=5, **named),
+                    line("append", "undecided"), line("append", "undecided", **named),
+                    line("delete-timeline", "undecided", keep=1)):
+            for data, from_pipe, options in ((first + b"\n" + one, False, []),
+                                             (first + b"\n" + one, True, ["--check"]),
+                                             (b"[%s,%s]" % (first, one), True, [])):
+                self.assertRegex(self.take(data, "social", 1, from_pipe, options),
+                                 "(?s)line 2: .*--allow-recount.*Nothing was written")
+            self.assertIn("--allow-recount", self.take(one, "social", 1, from_pipe=True))
+        self.assertNotIn(b"undecided", self.export("social"))
+        # Exports up to 0.8.0 give an id that a client has chosen in this way.
+        self.take(line("append", "chosen", **{"idempotency-key": "0100" + 28 * "1"}), "social")
+
+    def test_no_advice_relies_on_the_key_of_a_line(self) -> None:
+        lines = [line("add", "own-key", by=5, **{"idempotency-key": "own"}),
+                 line("put", "b", level="most")]
+        self.assertIn("Do not import the whole input again", self.take(
+            b"\n".join(lines), status=1, from_pipe=True, options=RECOUNT))
 
     def test_remaining_additions_are_not_continued_late(self) -> None:
         self.client.put("late", b"0")
         refused = line("add", "late", by=5, level="most")
-        said = self.take(GOOD + b"\n" + refused, status=1, from_pipe=True)
+        said = self.take(GOOD + b"\n" + refused, status=1, from_pipe=True, options=RECOUNT)
         with open(re.findall(r"quorate import default (\S+)", said)[0], "rb") as file:
             saved = file.read().replace(b"most", b"quorum")
         key, _, made = json.loads(saved)["idempotency-key"].rpartition("-")
         for end in f"-{int(made) - 600}", "":
             old = saved.replace(f"{key}-{made}".encode(), f"{key}{end}".encode())
-            self.assertIn("--allow-recount", self.take(old, status=1))
+            self.assertIn("may have forgotten", self.take(old, status=1, options=RECOUNT))
         for _ in range(2):
-            self.take(saved)
+            self.take(saved, options=RECOUNT)
         self.assertEqual(self.client.get("late").body, b"5")
-        self.take(old, options=["--allow-recount"])
+        self.take(old.replace(f',"idempotency-key":"{key}"'.encode(), b""), options=RECOUNT)
         self.assertEqual(self.client.get("late").body, b"10")
 
     def test_a_name_that_has_lost_its_zeros_is_no_new_booking(self) -> None:
@@ -314,12 +336,12 @@ class Import(unittest.TestCase):
 
         self.take(b"\n".join([line("add", "whole", by=21), line("append", "whole", value="new"),
                               line("append", "whole", value="old", id="0100" + 28 * "1")]),
-                  "social")
+                  "social", options=RECOUNT)
         before, file = export(), self.export("social")
         self.assertEqual(len(before), 3)
         for damage in ([], [line("add", "whole", by=5)],
                        [line(f"delete-{kind}", "whole") for kind in ("counter", "timeline")]):
-            self.take(b"\n".join([*damage, file]), "social")
+            self.take(b"\n".join([*damage, file]), "social", options=RECOUNT * (len(damage) == 1))
             self.assertEqual(export(), before)
 
     def test_a_booking_with_other_rows_counts_once(self):
@@ -444,7 +466,8 @@ class Import(unittest.TestCase):
         first = line("put", "before", value="x") + b"\n"
         for bad in (b"{", line("add", "n", by="n/a"), line("append", "n", value="x"),
                     line("put", "n", value="x" * ((1 << 20) + 1))):
-            self.assertRegex(self.take(first + bad, status=1), "(?s)line 2: .*Nothing was written.")
+            self.assertRegex(self.take(first + bad, status=1, options=RECOUNT),
+                             "(?s)line 2: .*Nothing was written.")
         self.assertIn('line 2: "by" is "n/a", and should be a whole number', self.take(
             first + line("add", "n", by="n/a"), status=1, options=["--check"]))
         self.assertEqual(self.client.get("before").status, 404)
@@ -464,13 +487,13 @@ class Import(unittest.TestCase):
             for key in keys[1:4:2]:
                 self.client.put(key, b"closed")
             said = self.take(b"\n".join([*lines, b""]), status=1, from_pipe=from_pipe,
-                             options=["--add=v", "--allow-recount"] * (name == "table"))
+                             options=RECOUNT + ["--add=v"] * (name == "table"))
             self.assertIn("Refused lines: 3 (now 1), 5 (now 2)", said)
             for key in keys[1:4:2]:
                 self.client.put(key, b"0")
-            self.take(b"", options=re.findall(r"quorate import default (\S+)", said))
+            self.take(b"", options=re.findall(r"quorate import default (.+)", said)[0].split())
             for last in re.findall(r"whatever follows line (\d+)", said):
-                self.take(b"\n".join(lines[int(last):]))
+                self.take(b"\n".join(lines[int(last):]), options=RECOUNT)
             self.assertEqual([int(self.client.get(key).body) for key in keys],
                              [5 * keys.count(key) for key in keys], name)
 
@@ -494,10 +517,11 @@ class Import(unittest.TestCase):
 
     def test_what_concerns_the_same_key_keeps_its_order(self):
         steps = [line("put", "n", value=str(number)) for number in range(20)]
-        self.take(b"\n".join([*steps, line("add", "n", by=5), line("add", "n", by=5)]))
+        self.take(b"\n".join([*steps, line("add", "n", by=5), line("add", "n", by=5)]),
+                  options=RECOUNT)
         self.assertEqual(self.client.get("n").body, b"29")
         self.take(b"\n".join(line("append", f"t{number % 2}", value=str(number), ttl="1h")
-                             for number in range(20)), "social")
+                             for number in range(20)), "social", options=RECOUNT)
         page = self.client.request("GET", "/v1/timelines/social/t1?level=quorum").json
         self.assertEqual([int(entry["value"]) for entry in page["entries"]],
                          list(range(19, 0, -2)))
@@ -511,7 +535,8 @@ class Import(unittest.TestCase):
             line("delete-set", "gone"), line("add-elements", "gone", elements=["new"]),
             line("add", "gone", by=5), line("delete-counter", "gone"), line("add", "gone", by=1),
             *(line("append", "gone", value=value) for value in "ab"),
-            line("delete-timeline", "gone", keep=1), line("append", "gone", value="c")]), "social")
+            line("delete-timeline", "gone", keep=1), line("append", "gone", value="c")]), "social",
+            options=RECOUNT)
         left = {kind: self.client.request("GET", f"/v1/{kind}/social/gone?level=quorum").json
                 for kind in ("sets", "counters", "timelines")}
         self.assertEqual((left["sets"]["elements"], left["counters"]["value"],
@@ -544,7 +569,7 @@ class Import(unittest.TestCase):
     def test_values_end_when_they_did_before(self):
         end = time.strftime("%Y-%m-%dT%H:%M:%S.123Z", time.gmtime(time.time() + 3600))
         self.take(line("put", "ends", value="x", expires=end))
-        self.take(line("append", "ends", value="x", expires=end), "social")
+        self.take(line("append", "ends", value="x", expires=end), "social", options=RECOUNT)
         for namespace in "default", "social":
             for _ in range(2):
                 lines = self.export(namespace)

@@ -54,11 +54,15 @@ SortedPage = Tuple[List[Union[bytes, Document]], Optional[str], int]
 T = TypeVar("T")
 
 
+def may_be_id(text: str) -> bool:
+    """A client can choose any id that is not in the future."""
+    return bool(ENTRY_ID.fullmatch(text)) and int(text[:12], 16) < 1000 * (time.time() + 86400)
+
+
 def is_made_id(text: str) -> bool:
     """Tells the id that a proxy has given an entry from a UUID or hash that somebody uses as an
     Idempotency-Key. An id begins with 48 bits of milliseconds, and a counter that is small."""
-    return bool(ENTRY_ID.fullmatch(text)) and text[12] == "0" and \
-        FIRST_ID_MS < int(text[:12], 16) < 1000 * (time.time() + 86400)
+    return may_be_id(text) and text[12] == "0" and FIRST_ID_MS < int(text[:12], 16)
 
 
 def is_exported_sum(item: Document) -> bool:

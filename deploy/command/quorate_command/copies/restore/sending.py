@@ -230,8 +230,8 @@ class Sender:
             self.counts_twice |= means_more
             item["idempotency-key"] = f"quorate-{self._run}-{next(self._numbers)}" + (
                 f"-{int(time.time())}" if self._is_import else "")
-        # Such a key is from a file of remaining lines, and may be about to be forgotten.
-        elif means_more and GIVEN_KEY.fullmatch(item.get("idempotency-key", "")):
+        # The line's own key may be forgotten before a second run.
+        elif means_more and not item.steps and "id" not in item:
             self.counts_twice = True
         # A second run would delete what later lines have written, and would not write it again if
         # those lines have an Idempotency-Key.
