@@ -19,7 +19,9 @@ HOLDS = {"a-1": {"name": "Tea", "price": "1.5"}, "007": {"name": "Grün", "price
 
 
 def read(data, **options):
-    """What the keys are to hold."""
+    """What the keys are to hold. Unless the options speak of a header, it is in line 1."""
+    if not options.keys() & {"columns", "key_columns", "numbers"}:
+        options.setdefault("names_line", 1)
     table = Table(io.BytesIO(data if isinstance(data, bytes) else data.encode()), "t.csv",
                   Options(**options))
     rows = table.check().rows
@@ -67,7 +69,7 @@ class Tables(unittest.TestCase):
                 "two files in one": PLAIN[:27].encode("utf-8-sig")
                 + (PLAIN[:15] + PLAIN[27:]).encode("utf-8-sig")}.items():
             with self.subTest(name):
-                self.assertEqual(read(data), HOLDS)
+                self.assertEqual(read(data, key_columns=["sku"]), HOLDS)
 
     def test_text_stays_text(self):
         for text in ("0049", "1,5", "1.50", "4006381333931000000001", "2024-12-01", "1/2/24",
@@ -111,7 +113,7 @@ class Tables(unittest.TestCase):
         self.assertEqual(read("a:b\n1:2\n", separator=":"), {"1": {"b": "2"}})
         self.refused("sep=;\na;b\n1;2\n", "leave out --separator", separator=",")
         wrong = 'id;name\n1;"x"y, z\n2;a, b\n3;c, d\n'
-        self.refused(wrong, "between commas or semicolons")
+        self.refused(wrong, "between commas or semicolons", names_line=None)
         self.refused(wrong, "line 2: there is more text after", separator=";")
         # Far more lines than are looked at to find it.
         long = "id;price\n" + "".join(f"{number};1,5\n" for number in range(3000))
@@ -124,11 +126,12 @@ class Tables(unittest.TestCase):
         for row, value in (("Tea,12", "12"), ("a-1,Tea", "a-1"), ("ada@a.org,x", "ada@a.org"),
                            ("x,2024-12-01", "2024-12-01")):
             self.refused(f"{row}\n{row.replace('1', '22').replace('ada', 'bob')}\n",
-                         f"line 1: '{value}' would be the name of a column", "--names-line 1")
-        self.refused("'a','b'\n'1','2'\n", "line 1: 'a' is between other marks")
+                         f"line 1: '{value}' would be the name of a column", "--names-line 1",
+                         names_line=None)
+        self.refused("'a','b'\n'1','2'\n", "line 1: 'a' is between other marks", names_line=None)
         self.assertEqual(read("country,2019\nCH,5\n", names_line=1), {"CH": {"2019": "5"}})
         report = "Report;December\n\nsku;name\na;Tea\n"
-        self.refused(report, "line 1: an empty row follows", "--names-line")
+        self.refused(report, "line 1: an empty row follows", "--names-line", names_line=None)
         self.assertEqual(read(report, names_line=3), {"a": {"name": "Tea"}})
         self.refused(report, "line 9 does not have several cells", names_line=9)
         self.refused("a,b\n", "line 1: there are no rows")
@@ -206,14 +209,17 @@ class Tables(unittest.TestCase):
         for key in ("3f9a1c7e-0b42-4d8a-9c31-5e7d2b6f80aa", "0xcafe", "a.b@example.org",
                     "2026-01-02 03:04:05.000+0000"):
             rows = f"{key},,green\nother,,black\n"
-            self.refused(rows, "looks like a value", "--columns")
+            self.refused(rows, "looks like a value", "--columns", names_line=None)
             self.assertEqual(list(read(rows, columns="abc")), [key, "other"])
         for rows in ("ada,Ada Lovelace,London\nbob,Bob Noyce,Burlington\n",
                      "ada,free,London\nbob,12,Leeds\ncarol,free,Paris\n",
                      "ada,pending,London\nbob,12,London\n",
                      "ada,n/a,London\nbob,12,Area 51\ncarol,7,Paris\n",
+                     "ada,pending,London\nbob,12,Leeds\ncarol,7,Paris\n",
+                     "ada,x,London\n" + 30 * "\n" + "bob,y,Leeds\n",
                      "ada,Rose Cottage,London\nbob,12 High Street,Leeds\n"):
-            self.refused(rows, "line 1: it looks like the rows", "--names-line 1", "--columns")
+            self.refused(rows, "line 1: it begins with 'ada'", "--names-line 1", "--columns",
+                         names_line=None)
             self.assertIn("ada", read(rows, columns="abc"))
         for options in {"names_line": 1}, {"key_columns": ["user"]}:
             self.assertEqual(read("user,city\nada,Rome\n", **options), {"ada": {"city": "Rome"}})

@@ -87,7 +87,7 @@ def register(subparsers) -> None:
     group.add_argument("--separator", metavar="CHARACTER", type=read_separator,
                        help="the character between cells, or 'tab'")
     group.add_argument("--names-line", metavar="LINE", type=int,
-                       help="the number of the header line")
+                       help="the number of the header line; needed unless an option names a column")
     group.add_argument("--encoding", metavar="NAME",
                        help="the file's encoding, such as windows-1252; default: that of its byte "
                             "order mark, or else UTF-8")

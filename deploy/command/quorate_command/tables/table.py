@@ -4,7 +4,7 @@ The file's format is detected if only one reading makes sense. Otherwise the use
 because a wrong guess would write keys that nobody meant.
 
 Titles, empty rows and empty columns are skipped. The first row is a header only if an option says
-so, or if it differs from the rows below it. A cell keeps its text, without the spaces around it; in
+so, because any header could also be a row. A cell keeps its text, without the spaces around it; in
 a column of numbers it keeps its digits, and becomes null if it is empty.
 """
 import contextlib
@@ -45,8 +45,6 @@ MACHINE_VALUE = re.compile(r"[0-9a-f-]{24,}|0x[0-9a-f]+|[0-9-]{10}[ T][0-9]{2}:.
                            re.I)
 ESCAPED_QUOTE = re.compile(r'\\"[^",;\t|\r\n]')
 CODE = re.compile("[0-9@]")
-WORDS = re.compile(r"[^\W0-9]{4} | [^\W0-9]{4}")  # Such text may have digits, as an address does.
-NO_VALUE = re.compile(r"n/?a|null|none|nan|unknown|tbd|\\N|[-?]+", re.I)
 OTHER_QUOTES = re.compile("'.*'|`.*`|\u201c.*\u201d|\u201e.*\u201c|\u00ab.*\u00bb")
 THOUSANDS = re.compile(r"-?[1-9][0-9]{0,2}\.[0-9]{3}")
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]")
@@ -97,14 +95,6 @@ def shape(text: str) -> str:
 
 def filled(cells: List[str]) -> int:
     return sum(1 for cell in cells if cell and not cell.isspace())
-
-
-def is_heading(name: str, cells: List[str]) -> bool:
-    """Returns whether a column's first cell is a word, while all below it are numbers or codes."""
-    values = [cell for cell in map(clean, cells)
-              if not RULE.fullmatch(cell) and not NO_VALUE.fullmatch(cell)]
-    return bool(name and values) and not CODE.search(name) and not NO_VALUE.fullmatch(name) and \
-        all(CODE.search(cell) and not WORDS.search(cell) for cell in values)
 
 
 class Table:
@@ -300,7 +290,8 @@ class Table:
         return 0
 
     def _doubt_names(self, line: int, names: List[str], rows: List[List[str]]) -> None:
-        """Raises Failure if the header looks like data or a title. `rows` are the next few."""
+        """Raises Failure unless an option names a column, and the header looks like neither data
+        nor a title. `rows` are the next few."""
         remedy = (f"if these are the column names, use --names-line {line}; otherwise give the "
                   "number of the header line, or name the columns with --columns")
         below: List[str] = next(filter(filled, rows), [])
@@ -316,13 +307,9 @@ class Table:
         # One empty row suggests a title, unless every row is followed by an empty one.
         if [filled(cells) > 0 for cells in rows[:3]] == [False, True, True]:
             raise self._wrong(line, "an empty row follows, as after a title", remedy)
-        others = [cells for cells in rows if list(map(clean, cells)) != names]
-        columns = list(zip_longest(names, *others, fillvalue=""))
-        recurs = any(name and name in map(clean, cells) for name, *cells in columns)
-        if below and not self._named_columns() and \
-                (recurs or not any(is_heading(name, cells) for name, *cells in columns)):
-            raise self._wrong(line, "it looks like the rows below it, so it may not be a header",
-                              remedy)
+        if not self._named_columns():
+            raise self._wrong(line, f"it begins with {quoted(next(filter(None, names)))}, and no "
+                              "option says whether it is a header or a row", remedy)
 
     def _place_of(self, name: str) -> int:
         known = [one for one in self.names if one]

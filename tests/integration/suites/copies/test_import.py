@@ -219,19 +219,21 @@ class Import(unittest.TestCase):
 
     def test_a_table(self):
         table = "sku;name\r\ntable-1;Tea\r\n007;Gr\u00fcn, 1,5\r\n".encode()
+        header = ["--names-line=1"]
+        self.assertIn("--names-line 1", self.take(table, status=1))
         for from_pipe in False, True, True:
-            said = self.take(table, from_pipe=from_pipe)
+            said = self.take(table, from_pipe=from_pipe, options=header)
             self.assertRegex(said, "^standard input: utf-8, cells between semicolons, .*\n2 rows, ")
             answer = self.client.get("007")
             self.assertEqual((answer.body.decode(), answer.headers["Content-Type"]),
                              ('{"name":"Gr\u00fcn, 1,5"}', "application/json"))
             self.client.put("007", b"something else")
-        self.assertIn("Nothing was written.", self.take(table, options=["--check"]))
+        self.assertIn("Nothing was written.", self.take(table, options=["--check", *header]))
         bad = {"line 4: the key 007": b"007;x\r\n", "line 4: it has 3 cells": b"b2;x;\n",
                f"line 4: the row makes a document of {(1 << 20) + 11} bytes":
                b"b2;" + b"x" * (1 << 20) + b"\n"}
         for said, row in bad.items():
-            told = self.take(table + row, status=1, from_pipe=True)
+            told = self.take(table + row, status=1, from_pipe=True, options=header)
             self.assertIn(said, told)
             self.assertIn("Nothing was written.", told)
         self.assertEqual(self.client.get("007").body, b"something else")
