@@ -21,6 +21,7 @@ from quorate_command.copies.restore.settings import tell_settings
 from quorate_command.copies.restore.verdict import (KEYS_STAY_BEHIND, Evidence, Finding, conclude,
                                                     judge_entries)
 from quorate_command.mirror import second_cluster
+from quorate_command.mirror.closed_copy import NotClosed
 from quorate_command.mirror.folder import MirrorFolder, check_target
 from quorate_command.mirror.ledger import State
 from quorate_command.mirror.rounds import Changed, Gone, HeldUp, Rounds
@@ -61,6 +62,9 @@ def register(subparsers) -> None:
                              "first one may have lost some; like --repair, it counts for one round")
     parser.add_argument("--force", action="store_true",
                         help="with --finish, end the mirror even if the copy is not whole")
+    parser.add_argument("--leave-open", action="store_true",
+                        help="write without closing the copy, although its clients can then see "
+                             "half a transaction, or lose writes")
     gauges.add_option(parser)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--once", action="store_true", help="copy what has changed, and exit")
@@ -161,6 +165,11 @@ class Mirror:
                 rounds.check_copy(name)
         self.tell_troubles(rounds)
         states = self.states()
+        if not self.args.force and any(isinstance(trouble.failure, NotClosed)
+                                       for trouble in rounds.troubles.values()):
+            raise Failure("the mirror is not finished, because the copy lacks changes that are "
+                          "saved here\n  What to do: keep clients away from the copy, and run the "
+                          "same command with --leave-open, which writes them.")
         if any(state.pending for state in states.values()) and not self.args.force:
             raise Failure("the last round is not complete, so the copy may have part of an atomic "
                           "batch\n  What to do: mend that, and run the same command again. If it "

@@ -12,7 +12,10 @@ from quorate_command.cluster.closing import MIRROR, CannotClose, Closing, Lost, 
 from quorate_command.cluster.connections import Connections
 from quorate_command.cluster.wire import Document
 from quorate_command.copies.directory.files import replace_file
-from quorate_command.terminal.progress import warn
+
+
+class NotClosed(Failure):
+    """Clients could see half of a round, or lose a write to it, so the round is only saved."""
 
 
 def report_opening(name: str) -> Lost:
@@ -28,7 +31,6 @@ class ClosedCopy(Closing):
         super().__init__(connections, MIRROR, saved.get("id", ""))
         self._after: Dict[str, int] = saved.get("after", {})
         self._listed: Document = {}
-        self._warning = ""
 
     def _save(self) -> None:
         replace_file(self._path, json.dumps({"id": self.id, "after": self._after}))
@@ -48,8 +50,7 @@ class ClosedCopy(Closing):
             self._save()
 
     def keep_closed(self, name: str) -> bool:
-        """Returns whether it was closed just now. A copy that is open is better than one that falls
-        behind, so only another command's closing is a failure."""
+        """Returns whether it was closed just now."""
         if Range(name) in self.ranges:
             return False
         is_first, epoch = name not in self._after, find_epoch(self._listed, [name])
@@ -65,7 +66,8 @@ class ClosedCopy(Closing):
             if is_first and isinstance(failure, CannotClose):
                 del self._after[name]
                 self._save()
-            if self._warning != (why := str(failure).splitlines()[0]):
-                warn(f"the copy cannot be closed yet, so keep clients away from it: {why}")
-            self._warning = why
-            return False
+            raise NotClosed(
+                f"the copy of {name} cannot be closed to clients, so its changes are saved, but "
+                f"not written there: {str(failure).splitlines()[0]}\n  What to do: mend that in "
+                "the second cluster, or keep all clients away from the copy yourself, and add "
+                "--leave-open.") from None

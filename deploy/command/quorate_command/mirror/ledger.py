@@ -217,12 +217,29 @@ class Ledger:
             self._run(f"""DELETE FROM due WHERE ns = :ns AND digest IS (
                 SELECT CASE WHEN is_sure THEN digest ELSE 0 END FROM kept
                 WHERE {same('kept', 'due')})""", name)
+        growth, puts = self._measure_due(name)
+        # After a full copy, reading the namespace is cheaper than following its changes.
+        self.update(name, pending=entry, size=state.size + growth,
+                    position=state.position if "changes" in entry else None)
+        return state.size + growth if puts else None
+
+    def _measure_due(self, name: str) -> Tuple[int, int]:
+        """Returns by how many bytes the pending round grows the namespace, and its writes."""
         growth, puts = self._run(f"""SELECT total(due.size) - total(kept.size), count(due.digest)
             FROM due LEFT JOIN kept ON {same('kept', 'due')} WHERE due.ns = :ns""", name).fetchone()
-        # After a full copy, reading the namespace is cheaper than following its changes.
-        self.update(name, pending=entry, size=state.size + int(growth),
-                    position=state.position if "changes" in entry else None)
-        return state.size + int(growth) if puts else None
+        return int(growth), puts
+
+    def unstage(self, name: str) -> None:
+        """Drops the pending round for one that has read all its subjects again. It may have begun
+        to write them, so they are written even if they are back at their kept values."""
+        self.update(name, pending=None, size=self.state(name).size - self._measure_due(name)[0])
+        self._run(f"UPDATE kept SET is_sure = 0 WHERE ({SUBJECT}) IN "
+                  f"(SELECT {SUBJECT} FROM due WHERE ns = :ns)", name)
+        self._clear(name, "due")
+
+    def due_subjects(self, name: str) -> Iterator[Subject]:
+        return (Subject(*row) for row in
+                self._run("SELECT kind, name, member FROM due WHERE ns = :ns", name))
 
     def recount(self, name: str, now: str) -> int:
         """Returns what stage() did, without the values that have expired. The first cluster reports

@@ -2,6 +2,7 @@
 
 A round is on disk before any of it is applied, and applying it twice does no harm. So whatever
 fails, the copy can be brought to one moment of the first cluster without that cluster's help.
+While the copy cannot be closed, nothing is applied, and each round takes in the one before.
 
 A namespace that is in trouble stays where it is, and holds up only its group. An atomic batch can
 span all namespaces of kind cas, so they are one group; every other namespace is one by itself.
@@ -10,6 +11,7 @@ import argparse
 import contextlib
 import sqlite3
 import time
+from itertools import chain
 from typing import Any, Dict, Iterator, List, NamedTuple, Optional, Set
 
 from quorate_command.cluster.client import Failure, Misuse
@@ -18,12 +20,12 @@ from quorate_command.cluster.connections import Connections, SnapshotLost
 from quorate_command.cluster.namespaces import choose, list_namespaces
 from quorate_command.cluster.wire import Document
 from quorate_command.copies.backup.increments import (BRIEF_SECONDS, OPEN, ChainBroken, Tracker,
-                                                      settle_all)
+                                                      read_tail, settle_all)
 from quorate_command.copies.backup.taking import check_rights, copy_all, describe, with_attempts
 from quorate_command.copies.directory.archive import Archive, Damaged, NewArchive
 from quorate_command.copies.directory.index import Index, temporary_database
 from quorate_command.copies.restore.fitting import check_quota
-from quorate_command.mirror.closed_copy import report_opening
+from quorate_command.mirror.closed_copy import NotClosed, report_opening
 from quorate_command.mirror.folder import MirrorFolder, check_source, describe_round
 from quorate_command.mirror.second_cluster import SecondCluster, find_expiry_limit
 from quorate_command.terminal.progress import Progress
@@ -107,17 +109,26 @@ class Rounds:
     def complete_pending(self, is_checked: bool = False) -> None:
         """Applies the rounds that are on disk. `is_checked` says that they were staged just now."""
         states, closing, were_open = self.ledger.states(), self.second.closing, set()
+        unclosed: Dict[str, NotClosed] = {}
         if self.args.overwrite or self.args.repair:
             closing.forget_losses()
         for name, state in states.items():
             if closing.is_lost(name) and (state.pending or not self.args.finish):
                 self._note(name, report_opening(name))
-            elif state.pending and name not in self.troubles and name in self.second.namespaces:
+            elif state.pending and name not in self.troubles and \
+                    name in self.second.namespaces and not self.args.leave_open:
                 with self._noting(name):
-                    were_open |= {name} if closing.keep_closed(name) else set()
+                    try:
+                        were_open |= {name} if closing.keep_closed(name) else set()
+                    except NotClosed as failure:
+                        unclosed[name] = failure
         closing.await_proxies()
         for name, state in states.items():
-            if state.pending and name not in self.troubles:
+            if name in unclosed:
+                # A trouble that is noted before fetch() would keep it from saving later changes.
+                if is_checked or self.args.finish or not self.has_copied():
+                    self._note(name, unclosed[name])
+            elif state.pending and name not in self.troubles:
                 with self._noting(name):
                     self._complete(name, state.pending, is_checked, name in were_open)
 
@@ -221,7 +232,8 @@ class Rounds:
     def _prepare_all(self, wanted: List[Document], trackers: Dict[str, Tracker],
                      database: sqlite3.Connection) -> None:
         def is_open(namespace: Document) -> bool:
-            return (self.ledger.state(namespace["name"]).whole or {}).get("stage") == OPEN
+            state = self.ledger.state(namespace["name"])
+            return (state.pending or state.whole or {}).get("stage") == OPEN
         if not self.has_copied():  # this names all missing namespaces at once
             self.second.find_namespaces([{**describe(one), "largest_value": 0} for one in wanted])
         is_history_checked = False
@@ -241,14 +253,19 @@ class Rounds:
         cluster has shown that it has forgotten nothing."""
         name = namespace["name"]
         copy = self.second.find_namespace({**describe(namespace), "largest_value": 0})
+        if self.ledger.state(name).pending:  # The next round would not explain its late writes.
+            self.second.outlast_writes(name)
         if what := self.second.check(copy, is_thorough=self.args.repair):
             if not (self.args.overwrite or self.args.repair):
                 raise report_change(name, what)
             self._replaced.add(name)
         state, is_followed = self.ledger.state(name), False
+        last, tail = state.whole, self.ledger.tail(name)
+        if state.pending:
+            last, archive = state.pending, Archive(self.folder.path / state.pending["directory"])
+            tail = chain(read_tail(archive, last), self.ledger.due_subjects(name))
         try:
-            is_followed = bool(state.whole and tracker.resume(
-                state.whole, self.ledger.tail(name), changed, is_history_checked))
+            is_followed = bool(last and tracker.resume(last, tail, changed, is_history_checked))
         except ChainBroken as broken:
             if not self.args.overwrite:
                 raise ChainBroken(
@@ -293,6 +310,8 @@ class Rounds:
     def _stage(self, archive: Archive, entry: Document, changed: Optional[Index]) -> None:
         name, copy = entry["name"], self.second.find_namespace(entry)
         before = self.ledger.state(name)
+        if before.pending:
+            self.ledger.unstage(name)
         if not before.is_known or name in self._replaced:
             self.ledger.adopt_found(name)
         size = self.ledger.stage(copy, describe_round(archive, entry), archive.lines(entry))

@@ -439,16 +439,28 @@ class Mirrors(ClosingTest):
         self.copy.quorate("backup", self.folder / "saved")
         self.cluster.quorate("verify", self.folder / "saved", "--namespace=social")
 
-    def test_a_mirror_that_cannot_close_goes_on_and_closes_as_soon_as_it_can(self) -> None:
-        self.access.write(OPENING)
+    def allow(self, rights: str) -> None:
+        self.access.write(rights)
         reload(self.copy.proxies[0])
-        self.assertIn("keep clients away from it: that needs a token with the right operate",
-                      self.mirror("--once"))
-        self.assertEqual(self.reader.get("k").body, b"1")
-        self.access.write(OPERATING)
-        reload(self.copy.proxies[0])
-        self.assertNotIn("keep clients away", self.mirror("--once"))
+
+    def test_a_mirror_that_cannot_close_writes_nothing_until_it_can(self) -> None:
+        self.allow(OPENING)
+        for _ in range(2):
+            self.assertRegex(self.mirror("--once", status=1), "(?s)right operate.*--leave-open")
+        self.assertEqual(self.reader.get("k").status, 404)
+        self.mirror("--once", "--leave-open")
+        metrics = self.folder / "mirror.prom"
+        self.mirror("--once", "--leave-open", f"--metrics={metrics}")
+        before = metrics.read_text()
+        self.addCleanup(self.client.delete, "later")
+        for key in "k", "later":
+            self.client.put(key, b"2")
+            self.assertIn("--leave-open", self.mirror("--once", f"--metrics={metrics}", status=1))
+        self.assertEqual((self.reader.get("k").body, metrics.read_text()), (b"1", before))
+        self.allow(OPERATING)
+        self.mirror("--once")
         self.assertEqual(self.reader.get("k").slug, "namespace-closed")
+        self.cluster.quorate("verify", self.folder / "state", *self.to)
 
     def test_a_copy_that_was_opened_is_closed_again_only_on_request(self) -> None:
         self.mirror("--once")

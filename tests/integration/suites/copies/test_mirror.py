@@ -259,6 +259,27 @@ class Guards(MirrorTest):
         self.mirror("--finish", "--metrics=mirror.prom")
         self.assertEqual(read_times(), {})
 
+    def test_a_copy_that_cannot_be_closed_loses_no_change(self) -> None:
+        """The relay lacks the route, like a proxy of 0.9.0. Its first round is cut off."""
+        self.fill()
+        self.mirror("--once", "--leave-open")
+        self.change()
+        relay = self.relay(self.target, batches=1)
+        relay.rewrite = lambda path: "/nothing" if "/closings/" in path else path
+        words = "mirror", "state", "--to", relay.option.removeprefix("--url=")
+        self.run_it(self.source, *words, "--once", "--leave-open", status=1)
+        relay.batches, before = 1 << 30, self.contents(self.target)
+        for change in (self.change_again, lambda: self.q.put("bank", "changed", "old"),
+                       lambda: self.q.add("social", "likes", 7)):
+            change()
+            self.assertIn("--leave-open", self.run_it(self.source, *words, "--once", status=1))
+        self.assertEqual(len(list(self.folder.glob("state/round-*"))), 1)
+        self.assertIn("with --leave-open", self.run_it(self.source, *words, "--finish", status=1))
+        self.assertEqual(self.contents(self.target), before)
+        self.assertIn("It is a point-in-time copy", self.run_it(
+            self.source, *words, "--finish", "--leave-open"))
+        self.assert_equal()
+
     def test_counters_take_any_step(self) -> None:
         rounds: list[list[int]] = [[5 * 10 ** 18], [-5 * 10 ** 18], [], [1, -1]]
         for steps in rounds:
