@@ -85,6 +85,9 @@ def tell_remaining(sender: Sender, retention: int,
         return (f"{advice[0]} The rest cannot be saved: {error}\n  It is all after line {last}, "
                 f"and these lines, unless they took effect without an answer: "
                 + ", ".join(str(item.line) for item in left))
+    if read_again and not count:
+        os.unlink(path)
+        return f"No line remains. {advice[0]}"
     if refused := [f"{item.line} (now {number})" for number, item in enumerate(left, 1)
                    if item.is_refused()]:
         advice.append(f"Refused {'line' if len(refused) == 1 else 'lines'}: "
