@@ -135,6 +135,10 @@ int quo_erase_step(struct quo_erase *erase, struct quo_reclaim *reclaim,
     if (!quo_reclaim_request_tables(reclaim, database, erase->last_old_table)) {
         save_last_pass(erase, reclaim->directory, erase->begun_ms);
         erase->begun_ms = 0;
+        /* Reopening then has little of the log to replay. */
+        if (quo_reclaim_has_room(reclaim, database))
+            (void)quo_database_flush_all_families(database);
+        atomic_store(&erase->wants_reopening, true);
     }
     return (int)reclaim->every_ms;
 }

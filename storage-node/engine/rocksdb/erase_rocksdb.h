@@ -20,6 +20,9 @@ struct quo_erase {
     uint64_t last_ms;        /* When the last complete pass began; 0 before the first step. */
     uint64_t begun_ms;       /* When the current pass began; 0 between passes. */
     uint64_t last_old_table; /* The pass ends when no table has this number or a lower one. */
+    /* A pass has ended, but the MANIFEST still names the first and last keys of the old tables.
+     * Whoever reopens the database clears this, from any thread. */
+    _Atomic bool wants_reopening;
 };
 
 /* Begins or ends a pass if that is due, and leaves the compactions to `reclaim`. `database` is NULL

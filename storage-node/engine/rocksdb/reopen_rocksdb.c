@@ -108,6 +108,27 @@ void quo_rocks_reopen_between_commits(struct rocks_store *s)
     s->reopen_due_ms = quo_rocks_monotonic_ms() + REOPEN_EVERY_MS;
 }
 
+void quo_rocks_renew_manifest_if_wanted(struct rocks_store *s)
+{
+    if (!atomic_load(&s->erase.wants_reopening) || s->log_broken || s->failed ||
+        s->commit != NULL || atomic_load(&s->pins) != 0 || s->snapshots != NULL ||
+        quo_rocks_monotonic_ms() < s->reopen_due_ms)
+        return;
+    if (!quo_full_disk_may_reopen(&s->database, s->directory, s->reserve)) {
+        s->reopen_due_ms = quo_rocks_monotonic_ms() + REOPEN_EVERY_MS;
+        return;
+    }
+    lock_database_exclusively(s);
+    if (atomic_load(&s->pins) == 0) {
+        atomic_store(&s->erase.wants_reopening, false);
+        close_database(s);
+        s->log_broken = quo_rocks_open_database(s, s->failure) != QUO_OK;
+        atomic_store(&s->wants_preloading, true);
+        (void)eventfd_write(s->keeper_bell, 1);
+    }
+    pthread_rwlock_unlock(&s->gate);
+}
+
 /* A dropped block can uncover writes that were released long ago, and whose keys may have been
  * deleted and collected since. So the rest of its range goes too. */
 static void delete_displaced_range(struct rocks_store *s, const struct quo_hole *hole,

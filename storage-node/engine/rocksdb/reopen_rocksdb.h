@@ -1,4 +1,5 @@
-/* Opening the database: at the start, after a full disk, and to take damage out of it. */
+/* Opening the database: at the start, after a full disk, for a new MANIFEST, and to take damage
+ * out of it. */
 #ifndef QUORATE_ENGINE_REOPEN_ROCKSDB_H
 #define QUORATE_ENGINE_REOPEN_ROCKSDB_H
 
@@ -14,6 +15,12 @@ enum quo_status quo_rocks_reopen_after_full_disk(struct rocks_store *s);
 /* Tries that once a second while the log is broken. A commit tries too, but cannot succeed while
  * its own request pins a record. Call this at the end of a turn, when hardly anything is pinned. */
 void quo_rocks_reopen_between_commits(struct rocks_store *s);
+
+/* Reopens the database if a pass of erasing has ended, so that RocksDB begins a new MANIFEST. While
+ * a commit is running, a value is pinned or a snapshot is open, it leaves that to a later call.
+ * The option max_manifest_file_size is no substitute: with it, RocksDB 7.8 can report a missing
+ * log and refuse to open (see 7.10.0 in its HISTORY.md). */
+void quo_rocks_renew_manifest_if_wanted(struct rocks_store *s);
 
 /* Tells the watcher of new damage, and schedules its removal. */
 void quo_rocks_notify_damage_watcher(struct rocks_store *s);

@@ -106,6 +106,7 @@ struct rocks_store {
     _Atomic bool takes_writes; /* no write has failed since the database was opened */
     /* Whether automatic compactions would not fit on the disk, and whether they are turned off. */
     _Atomic bool is_cramped, is_paused;
+    _Atomic bool wants_preloading; /* The database was reopened, and most tables are closed. */
     _Atomic bool stopping;
     pthread_mutex_t mutex;            /* guards the next two */
     bool survey;                      /* the keeper must find damage whose keys are not known */
