@@ -1,5 +1,6 @@
 /* Writes a post's record, which may be a tombstone, to many timelines. No copy takes a version from
- * the clock, so it makes no difference when it arrives, or how often. */
+ * the clock, so it makes no difference when it arrives, or how often. An edited value would beat
+ * what a follower has deleted before, so each timeline is read before it gets one. */
 #include "proxy/collections/post.h"
 #include "proxy/service/nodes/windows.h"
 #include "quorate/testpoints.h"
@@ -20,8 +21,9 @@ struct copying {
     struct quo_entry_id id;
     struct quo_request write; /* This is the same for each copy, except for its key. */
     struct quo_version gate;  /* This is the gate of the original's replicas. */
-    uint32_t count, next, pending;
-    bool may_have_effect;
+    uint32_t count, next, pending, skipped;
+    bool reads_first, is_too_old, may_have_effect;
+    uint8_t looked; /* The slowest read of a follower has taken so many round trips. */
     struct quo_slice failed;
     struct quo_response response;
     struct quo_receipt read; /* The original was read with this receipt. */
@@ -44,10 +46,12 @@ static void finish(struct copying *c)
         response->receipt = c->read;
     else
         quo_receipt_count(&response->receipt.round_trips, c->read.round_trips);
+    quo_receipt_count(&response->receipt.round_trips, c->looked);
     response->receipt.level = quo_job_level(&c->write.consistency, &response->receipt);
     response->elapsed_us = quo_job_elapsed_us(&c->job);
     if (quo_job_answers(&c->job))
-        c->answer(c->context, &(struct quo_copy_answer){response, c->failed});
+        c->answer(c->context,
+                  &(struct quo_copy_answer){response, c->failed, c->skipped, c->is_too_old});
     quo_job_end(&c->job);
 }
 
@@ -64,16 +68,70 @@ static void fail(const struct copy *copy, const struct quo_response *response)
 
 static void on_copied(void *context, const struct quo_response *response);
 
-static enum quo_status submit_copy(struct copying *c, struct copy *copy)
+static void end_copy(struct copying *c, const struct quo_receipt *receipt);
+
+static enum quo_status submit_write(struct copying *c, struct copy *copy)
 {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     struct quo_request request = c->write;
 
-    /* [O9] */
-    if (request.naming == QUO_NAMED_SO && quo_version_compare(request.version, c->gate) <= 0)
-        return QUO_NACK;
     request.key = quo_slice(key, quo_entry_key(copy->name, &c->id, key));
     return quo_job_submit(&c->job, &request, on_copied, copy);
+}
+
+/* [O11] Returns whether a delete of this entry may have been collected from a timeline. Such a
+ * delete is above the first copy, which is just below the id. */
+static bool may_be_collected(const struct copying *c, struct quo_version gate)
+{
+    return quo_version_compare(quo_entry_copy_version(c->id.version, c->id.version),
+                               quo_version_max(gate, c->gate)) <= 0 &&
+           !QUO_MUTANT(EDIT_IGNORES_GATE);
+}
+
+static void on_follower_read(void *context, const struct quo_response *response)
+{
+    struct copy *copy = context;
+    struct copying *c = copy->copying;
+    const bool has_nothing =
+        response->verdict == QUO_VERDICT_ABSENT && quo_version_is_none(response->record.version);
+
+    c->looked = QUO_MAX(c->looked, response->receipt.round_trips);
+    if (has_nothing ? !may_be_collected(c, response->gate)
+                    : response->verdict == QUO_VERDICT_FOUND) {
+        const enum quo_status status = submit_write(c, copy);
+        if (status == QUO_OK)
+            return;
+        fail(copy, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
+    } else if (response->verdict == QUO_VERDICT_ABSENT) {
+        c->skipped++;
+        c->is_too_old |= has_nothing;
+    } else {
+        fail(copy, response);
+    }
+    end_copy(c, &response->receipt);
+}
+
+static enum quo_status submit_read(struct copying *c, struct copy *copy)
+{
+    const struct quo_namespace *ns = c->write.ns;
+    uint8_t key[QUO_TIMELINE_KEY_MAX];
+    struct quo_request request = {
+        .type = QUO_REQUEST_GET,
+        .ns = ns,
+        .collection = QUO_COLLECTION_TIMELINE,
+        .key = quo_slice(key, quo_entry_key(copy->name, &c->id, key)),
+        .consistency = {.level = QUO_LEVEL_QUORUM, .n = ns->n, .r = ns->rs},
+    };
+
+    return quo_job_submit(&c->job, &request, on_follower_read, copy);
+}
+
+static enum quo_status submit_copy(struct copying *c, struct copy *copy)
+{
+    /* [O9] */
+    if (c->write.naming == QUO_NAMED_SO && quo_version_compare(c->write.version, c->gate) <= 0)
+        return QUO_NACK;
+    return c->reads_first ? submit_read(c, copy) : submit_write(c, copy);
 }
 
 /* [B21] Returns how many copies may be under way now. */
@@ -107,22 +165,34 @@ static void begin_copies(struct quo_job *job)
         finish(c);
 }
 
+static void end_copy(struct copying *c, const struct quo_receipt *receipt)
+{
+    c->pending--;
+    /* An operation would get a moment even if the time is over, and so go on without end. */
+    if (c->next < c->count && quo_mono_us(c->job.env) >= c->job.deadline_us)
+        fail(&c->copies[c->next],
+             &(struct quo_response){.verdict = QUO_VERDICT_TIMEOUT, .receipt = *receipt});
+    begin_copies(&c->job);
+}
+
 static void on_copied(void *context, const struct quo_response *response)
 {
     const struct copy *copy = context;
     struct copying *c = copy->copying;
 
-    c->pending--;
     c->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
     if (response->verdict != QUO_VERDICT_WRITTEN)
         fail(copy, response);
     else if (!has_failed(c))
         quo_job_beside(&c->response.receipt, &response->receipt);
-    /* An operation would get a moment even if the time is over, and so go on without end. */
-    if (c->next < c->count && quo_mono_us(c->job.env) >= c->job.deadline_us)
-        fail(&c->copies[c->next],
-             &(struct quo_response){.verdict = QUO_VERDICT_TIMEOUT, .receipt = response->receipt});
-    begin_copies(&c->job);
+    end_copy(c, &response->receipt);
+}
+
+/* Returns whether the original is a value that has not changed since it was appended. */
+static bool is_as_appended(const struct quo_original *original)
+{
+    return original->response->verdict == QUO_VERDICT_FOUND &&
+           quo_version_equal(original->response->record.version, original->id.version);
 }
 
 /* [O7] [O8] Keeps the content type and the value at `at`. */
@@ -130,8 +200,7 @@ static struct quo_request write_of_copy(const struct quo_copy_request *request, 
 {
     const struct quo_record *record = &request->original->response->record;
     const bool is_deleted = request->original->response->verdict == QUO_VERDICT_ABSENT;
-    const bool is_first =
-        !is_deleted && quo_version_equal(record->version, request->original->id.version);
+    const bool is_first = is_as_appended(request->original);
     struct quo_request write = {
         .type = is_deleted ? QUO_REQUEST_DELETE : QUO_REQUEST_PUT,
         .ns = request->post.ns,
@@ -179,6 +248,8 @@ enum quo_status quo_service_copy_original(struct quo_service *service,
     c->id = request->post.id;
     c->gate = original->gate;
     c->read = original->receipt;
+    c->reads_first = original->verdict == QUO_VERDICT_FOUND && !is_as_appended(request->original) &&
+                     !QUO_MUTANT(EDIT_COPIED_BLINDLY);
     c->response = (struct quo_response){.verdict = QUO_VERDICT_WRITTEN, .outcome = QUO_APPLIED};
     for (; c->count < request->name_count; c->count++)
         c->copies[c->count] = (struct copy){c, quo_slice_put(&at, request->names[c->count])};

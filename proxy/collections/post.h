@@ -68,10 +68,14 @@ struct quo_copy_answer {
      * that deletes which are newer than the record may have been collected. */
     const struct quo_response *response;
     struct quo_slice failed; /* This is the first timeline that was not written, or empty. */
+    uint32_t skipped;        /* So many timelines did not get an edited value. */
+    /* One of those has no record of the entry, but may have deleted it too long ago to tell. */
+    bool is_too_old;
 };
 typedef void quo_copy_fn(void *context, const struct quo_copy_answer *answer);
 
-/* Writes the original's record to the named timelines, where it loses to anything newer. */
+/* Writes the original's record to the named timelines, where it loses to anything newer. A value
+ * never replaces a delete. */
 enum quo_status quo_service_copy_original(struct quo_service *service,
                                           const struct quo_copy_request *request,
                                           quo_copy_fn *answer, void *context,

@@ -171,7 +171,7 @@ def copies(site: Site, authors: list[int]) -> Exchange:
     """The generator cannot pass the original's id on, so this copies one that was made before."""
     return (http_request("POST", f"{site.take_original()}:copy?level=eventual",
                          json.dumps({"names": [f"p{one}" for one in authors]}).encode()),
-            ['{"deleted":false}'])
+            ['{"deleted":false,"skipped":0,"too-old":false}'])
 
 
 @dataclasses.dataclass(frozen=True)

@@ -4,7 +4,7 @@
  * original and writes its copies at once, or holds them back, as a stalled proxy would. Held copies
  * are delivered at any later time, at any level, and again after the deletes have been collected.
  * Many attempts lose their proxy at a random moment. No follower may ever go back to an earlier
- * step.
+ * step, or get back a post that it has deleted.
  *
  * Only wrong answers count here. If a request keeps failing, the phase ends. */
 #include "proxy/collections/post.h"
@@ -273,7 +273,7 @@ static bool delete_entry(struct sim *sim, uint32_t timeline)
         client.is_deleted = true;
         memset(client.must_show, 0, sizeof client.must_show);
     } else {
-        client.least[timeline] = QUO_MAX(client.least[timeline], (uint8_t)(client.step + 1));
+        client.least[timeline] = UINT8_MAX;
         client.has_deleted[timeline] = true;
         client.must_show[timeline] = false;
     }

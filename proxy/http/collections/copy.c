@@ -63,8 +63,9 @@ static void on_copied(void *context, const struct quo_copy_answer *copied)
     response.elapsed_us += pending->read_us;
     if (response.verdict == QUO_VERDICT_WRITTEN) {
         quo_answer_begin_with_receipt(answer, 200, &of);
-        quo_answer_printf_json_body(answer, "{\"deleted\":%s}\n",
-                                    pending->is_deleted ? "true" : "false");
+        quo_answer_printf_json_body(answer, "{\"deleted\":%s,\"skipped\":%u,\"too-old\":%s}\n",
+                                    pending->is_deleted ? "true" : "false", copied->skipped,
+                                    copied->is_too_old ? "true" : "false");
     } else {
         answer_failure(&of, copied->failed, answer);
     }

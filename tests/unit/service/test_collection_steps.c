@@ -71,15 +71,15 @@ TEST(the_id_of_any_attempt_names_the_claimed_entry_unless_it_was_restored)
     assert_int_equal(got.response.receipt.replies, 1);
     ENDURE("absent", 2, GET, .at = 6, .op = 2);
     assert_true(quo_version_is_none(got.response.receipt.version));
-    EXPECT("", 3, DELETE, .at = 6, .op = 2, .level = QUO_LEVEL_ALL);
+    EXPECT("", 4, DELETE, .at = 6, .op = 2, .level = QUO_LEVEL_ALL);
     EXPECT("", 3, DELETE, .at = 2, .op = 1, .level = QUO_LEVEL_EVENTUAL);
     assert_int_equal(w.sent[QUO_MESSAGE_QUERY], 2 * 2);
     EXPECT("claimed plain", 2, PAGE);
-    ENDURE("", 6, DELETE, .at = 5, .op = 1);
-    EXPECT("", 3, DELETE, .at = 4, .op = 1);
+    ENDURE("", 7, DELETE, .at = 5, .op = 1);
+    EXPECT("", 4, DELETE, .at = 4, .op = 1);
     EXPECT("replayed", 1, APPEND, .op = 1);
     EXPECT("absent", 1, DELETE, .at = 10 * NOW);
-    EXPECT("", 2, DELETE, .at = 1, .above = NOW + 2000);
+    EXPECT("", 3, DELETE, .at = 1, .above = NOW + 2000);
     assert_true(got.response.receipt.version.hlc > moment_version(NOW + 2000).hlc);
 }
 

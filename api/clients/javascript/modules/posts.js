@@ -2,18 +2,22 @@
 import { etagOfRead, jsonOf } from './answers.js';
 import { binaryOf, bytesOf, contentOf, entryIdOf, entryIdsOf, isKey, need, several,
     ttlOf } from './arguments.js';
-import { QuorateError, cancelled, recast, unlessNotFound } from './errors.js';
+import { NotApplied, QuorateError, cancelled, recast, unlessNotFound } from './errors.js';
 import { BATCH_LENGTH, BATCH_LINES } from './limits.js';
 import { about } from './requests.js';
 
 const NAME_REFUSALS = ['forbidden', 'bad-body']; // One name can cause these for its whole request.
 const TOO_LATE = ['key-not-found', 'entry-too-old']; // No repetition can make these copies.
+const TOO_OLD = { slug: 'entry-too-old', status: 409, title: 'Entry too old',
+    detail: 'The entry is older than deletes are kept, so followers that lack it have not got it.',
+    remedy: 'Give it to new followers with append() and its entryId.' };
 
 export function post(sender, namespace, name, value, followers, call) {
     const content = contentOf(value, call.options.contentType);
     const query = ttlOf(call.options.ttl), { id } = entryIdsOf(call.options);
     const job = new PostCall(sender, namespace, name, call);
     const request = { ...job.toAuthor('POST'), ...content, query };
+    job.isForNewFollowers = true;
     return job.fanOut(followers, content.body.length, id, async () => {
         if (!id) {
             const answer = await sender.write('append', request, call, name);
@@ -51,9 +55,7 @@ export async function deletePost(sender, namespace, name, id, followers, call) {
         // An ETag looks like a short id. A copy to nobody else fails if there never was such a post.
         if (id.length === 32)
             await job.copy(id, [name]);
-        // An edit may have begun during the first delete, but none can after it.
-        for (let round = 0; round < 2; round++)
-            await sender.write('delete-entry', request, call, name);
+        await sender.write('delete-entry', request, call, name);
         return id;
     });
 }
@@ -65,6 +67,8 @@ class PostCall {
         this.namespace = namespace;
         this.author = author;
         this.call = call;
+        // An edit is only for followers that have the post, but post() owes it to the others too.
+        this.isForNewFollowers = false;
         // A repeated post that the author has deleted or trimmed has nothing left to copy.
         this.isGone = false;
     }
@@ -82,11 +86,16 @@ class PostCall {
         const request = { ...this.toAuthor('POST', `/entries/${id}:copy`), ask, hasKeys: true,
             headers: { 'Content-Type': 'application/json' }, body: bodyOfNames(names) };
         await sender.namespace(this.namespace, call);
-        if (sender.session.isReliedOnBy(request))
-            return sender.write('copy', request, call, this.author);
-        // A session that knew of weak copies would need every node, and few authors read theirs.
-        call.lane = 'copies';
-        return sender.write('copy', { ...request, namespace: undefined, isTimed: true }, call);
+        let answer;
+        if (sender.session.isReliedOnBy(request)) {
+            answer = await sender.write('copy', request, call, this.author);
+        } else {
+            // A session that knew of weak copies would need every node, and few authors read theirs.
+            call.lane = 'copies';
+            answer = await sender.write('copy', { ...request, namespace: undefined, isTimed: true }, call);
+        }
+        if (this.isForNewFollowers && jsonOf(answer)['too-old'])
+            throw new NotApplied(TOO_OLD);
     }
 
     /* Has the author's entry written, or checked if its id is known, and then copied. Only the names

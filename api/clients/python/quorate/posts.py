@@ -10,7 +10,7 @@ from typing import (Any, AsyncIterable, Callable, Collection, Iterable, Iterator
 
 from .arguments import _bytes, _content, _entry_id, _json, _several, _ttl
 from .call import _Call
-from .errors import QuorateError, _recast
+from .errors import NotApplied, QuorateError, _recast
 from .limits import BATCH_BYTES, BATCH_LINES, Key
 from .pages import _find
 from .requests import _Request, _about
@@ -22,13 +22,15 @@ Followers = Union[Iterable[Key], AsyncIterable[Key]]
 
 NAME_REFUSALS = {"forbidden", "bad-body"}  # One name can cause these for its whole request.
 TOO_LATE = {"key-not-found", "entry-too-old"}  # No repetition can make these copies.
+TOO_OLD = "The entry is older than deletes are kept, so followers that lack it have not got it."
 
 
 def _post(sender: _Sender, namespace: str, name: Key, value: Union[bytes, str],
           followers: Followers, content_type: Optional[str], ttl: Union[float, str, None],
           entry_id: Optional[str], level: Optional[str], call: _Call) -> str:
     body, headers = _content(value, content_type)
-    post = _Post(sender, _about("POST", "timelines", namespace, name, level), name, call)
+    post = _Post(sender, _about("POST", "timelines", namespace, name, level), name, call,
+                 is_for_new_followers=True)
     known_id = None if entry_id is None else _entry_id("entry_id", entry_id)
     request = post.to_author("POST", "", query=_ttl(ttl), headers=headers, body=body)
 
@@ -76,9 +78,7 @@ def _delete_post(sender: _Sender, namespace: str, name: Key, entry_id: str, foll
         # An ETag looks like a short id. A copy to nobody else fails if there never was such a post.
         if len(entry_id) == 32:
             post.copy(entry_id, [name])
-        # An edit may have begun during the first delete, but none can after it.
-        for _ in range(2):
-            sender.write("delete-entry", request, call, name)
+        sender.write("delete-entry", request, call, name)
         return entry_id
 
     post.fan_out(followers, 0, None, delete_original)
@@ -92,6 +92,8 @@ class _Post:
     timeline: _Request
     author: Key
     call: _Call
+    # An edit is only for followers that have the post, but post() owes it to the others too.
+    is_for_new_followers: bool = False
     # A repeated post that the author has deleted or trimmed has nothing left to copy.
     is_gone: bool = False
 
@@ -111,7 +113,10 @@ class _Post:
         # A session that knew of weak copies would need every node, and few authors read theirs.
         if not self.sender.session.is_relied_on_by(request):
             call.lane, request = "copies", dataclasses.replace(request, namespace="", is_timed=True)
-        self.sender.write("copy", request, call, None if call.lane else self.author)
+        answer = self.sender.write("copy", request, call, None if call.lane else self.author)
+        if self.is_for_new_followers and answer.json()["too-old"]:
+            raise NotApplied("entry-too-old", 409, "not-applied", "Entry too old", TOO_OLD,
+                             "Give it to new followers with append() and its entry_id.")
 
     def fan_out(self, followers: Followers, size: int, entry_id: Optional[str],
                 prepare_original: Callable[[], str]) -> str:

@@ -39,7 +39,7 @@ class Copies(Posts):
         for level in "eventual", "session", "quorum", "strong", "all":
             name = f"{self.prefix}-{level}"
             answer = self.copy(path, f"level={level}", [name, name, self.prefix])
-            self.assertEqual(answer.json, {"deleted": False})
+            self.assertEqual(answer.json, {"deleted": False, "skipped": 0, "too-old": False})
             self.assertIn(f"level={level}", answer.headers["Consistency-Receipt"])
             self.assertEqual(self.entries(name), self.entries(self.prefix))
 
@@ -67,6 +67,14 @@ class Copies(Posts):
         self.copy(path)
         self.assertEqual(self.texts(), [[], [], ["first"]])
 
+        self.client.request("PUT", path, "second")
+        self.homes.append(f"{self.prefix}-new")
+        for level in "eventual", "all":
+            self.assertEqual(self.copy(path, f"level={level}").json,
+                             {"deleted": False, "skipped": 2, "too-old": False})
+        self.assertEqual(self.texts(), [[], [], ["second"], ["second"]])
+        self.assertEqual(self.copy(path, names=self.homes[:1]).json["skipped"], 1)
+
     def test_trimming_the_original_deletes_no_copy(self):
         for query in "keep=0", "level=all":
             with self.subTest(query):
@@ -80,7 +88,7 @@ class Copies(Posts):
 
                 self.client.request("DELETE", path)
                 self.client.request("DELETE", f"/v1/timelines/social/{self.prefix}?{query}")
-                self.assertEqual(self.copy(path).json, {"deleted": True})
+                self.assertIs(self.copy(path).json["deleted"], True)
                 self.assertEqual(self.texts(), [[], [], []])
 
     def test_edits_and_deletes_replace_what_a_plain_append_has_copied(self):
@@ -98,13 +106,13 @@ class Copies(Posts):
 
         self.client.request("DELETE", f"{path}?level=quorum")
         self.assertEqual(self.client.request("PUT", path, "third").status, 404)
-        self.assertEqual(self.copy(path).json, {"deleted": True})
+        self.assertIs(self.copy(path).json["deleted"], True)
         self.assertEqual(self.texts(), [[], [], []])
 
         self.client.request("POST", f"/v1/timelines/social/{self.prefix}?id={path[-64:]}&level=all",
                             "restored")
-        self.copy(path)
-        self.assertEqual(self.texts(), 3 * [["restored"]])
+        self.assertEqual(self.copy(path).json["skipped"], 3)
+        self.assertEqual(self.texts(), [[], [], []])
 
     def test_mistakes_change_nothing(self):
         path = self.post()
@@ -155,15 +163,16 @@ class Collected(Posts):
     options = {"nodes": 1, "node_settings": "delete_grace_ms = 1500;\ncollect_every_ms = 200;\n"
                                             "allow_short_delete_grace = true;"}
 
-    def test_an_old_post_is_refused_until_it_is_edited(self):
+    def test_an_old_post_is_refused_and_its_edit_goes_only_to_those_that_have_it(self):
         path = self.post()
+        self.copy(path, names=self.homes[:2])
         self.delete_copy(path, self.homes[0])
         wait_until(lambda: self.copy(path, names=self.homes[:1]).status == 409, 60, "it is too old")
         answer = self.copy(path)
         self.assertEqual((answer.slug, self.entries(self.homes[0])), ("entry-too-old", []))
         self.client.request("PUT", path, "second")
-        self.copy(path, names=self.homes[1:])
-        self.assertEqual(self.texts(), [[], ["second"], ["second"]])
+        self.assertEqual(self.copy(path).json, {"deleted": False, "skipped": 2, "too-old": True})
+        self.assertEqual(self.texts(), [[], ["second"], []])
 
 
 if __name__ == "__main__":

@@ -159,6 +159,39 @@ class Node(Python):
         return javascript.Client(program, self.urls, timeout=1)
 
 
+class OldPosts(ClusterTest):
+    options = {"nodes": 1, "node_settings": "delete_grace_ms = 1500; collect_every_ms = 200;"
+                                            "allow_short_delete_grace = true;"}
+
+    def connect(self, url):
+        return self.enterContext(quorate.Quorate(url, timeout=60))
+
+    def test_an_edit_skips_who_lacks_the_post_and_a_repetition_says_so(self):
+        def repeat(followers):
+            try:
+                q.post("social", "ada", "first", followers, entry_id=post)
+            except quorate.QuorateError as error:
+                return error.slug
+            return ""
+
+        q = self.connect(f"http://127.0.0.1:{self.cluster.proxies[0].http_port}")
+        post = q.post("social", "ada", "first", ["keeps", "hides"])
+        q.delete_entry("social", "hides", post)
+        wait_until(lambda: repeat(["keeps"]) == "entry-too-old", 60, "the post is old")
+        q.edit_post("social", "ada", post, "second", ["keeps", "hides", "new"])
+        self.assertEqual(repeat(["new"]), "entry-too-old")
+        self.assertEqual([[entry.text for entry in q.entries("social", name)]
+                          for name in ("keeps", "hides", "new")], [["second"], [], []])
+
+
+@unittest.skipUnless(javascript.NODE, "node is not installed (package nodejs)")
+class OldPostsInNode(OldPosts):
+    def connect(self, url):
+        program = javascript.Node()
+        self.addCleanup(program.close)
+        return javascript.Client(program, [url], timeout=60)
+
+
 class Iterators(ClusterTest):
     def setUp(self):
         super().setUp()

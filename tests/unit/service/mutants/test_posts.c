@@ -139,7 +139,7 @@ static bool does_stalled_edit_restore(enum quo_mutant mutant)
     begin_delete(entry.id);
     cw_run_but(&w, is_for_first_proxy);
     assert_int_equal(got.verdict, QUO_VERDICT_WRITTEN);
-    world_skip(&w, 1);
+    world_skip(&w, 2); /* The second tombstone is a millisecond ahead. */
     world_run(&w);
     const bool is_back = shown_in("t")[0] != 0;
     world_free(&w);
@@ -151,6 +151,62 @@ TEST(a_stalled_edit_loses_to_a_delete)
 {
     assert_false(does_stalled_edit_restore(QUO_MUTANT_NONE));
     assert_true(does_stalled_edit_restore(QUO_MUTANT_EDIT_TAGGED_LATE));
+}
+
+static bool is_tombstone_of_second_proxy(const struct world_frame *frame)
+{
+    return frame->from == 1 && frame->type == QUO_MESSAGE_STORE;
+}
+
+/* The delete's tombstone is on its way while a later edit reads and writes the entry. */
+static bool does_edit_outlive_delete(enum quo_mutant mutant)
+{
+    quo_mutant_planted = mutant;
+    cw_init(&w, 1);
+    append_post(0);
+    begin_delete(entry.id);
+    cw_run_but(&w, is_tombstone_of_second_proxy);
+    world_skip(&w, 1);
+    begin_edit(entry.id);
+    cw_run_but(&w, is_tombstone_of_second_proxy);
+    assert_int_equal(got.verdict, QUO_VERDICT_WRITTEN);
+    got.verdict = 0;
+    world_run(&w);
+    assert_int_equal(got.verdict, QUO_VERDICT_WRITTEN);
+    const bool is_there = shown_in("t")[0] != 0;
+    world_free(&w);
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    return is_there;
+}
+
+TEST(a_delete_beats_an_edit_that_overlaps_it)
+{
+    assert_false(does_edit_outlive_delete(QUO_MUTANT_NONE));
+    assert_true(does_edit_outlive_delete(QUO_MUTANT_ENTRY_DELETED_ONCE));
+}
+
+/* The follower has no record of the post, as if its delete had been collected. */
+static bool does_edit_pass_gate(enum quo_mutant mutant)
+{
+    quo_mutant_planted = mutant;
+    cw_init(&w, 1);
+    append_post(0);
+    for (int i = 0; i < WORLD_REPLICAS; i++)
+        w.replicas[i].floor = quo_floor_of_ms(w.wall_ms - 1);
+    begin_edit(entry.id);
+    world_run(&w);
+    copy_post(entry.id);
+    assert_int_equal(got.verdict, QUO_VERDICT_WRITTEN);
+    const bool is_back = shown_in("home")[0] != 0;
+    world_free(&w);
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    return is_back;
+}
+
+TEST(an_edit_is_not_copied_to_where_its_delete_may_have_been_collected)
+{
+    assert_false(does_edit_pass_gate(QUO_MUTANT_NONE));
+    assert_true(does_edit_pass_gate(QUO_MUTANT_EDIT_IGNORES_GATE));
 }
 
 TEST(an_unclaimed_entry_is_neither_copied_nor_edited)
