@@ -6,6 +6,7 @@
  *
  * The value of its record, big-endian:
  *   u8 format (1) | u64 added | u64 taken | 16 keyed_from | entries as in ring.h, oldest first
+ * Format 2 has a u64 generation, which is not 0, before the entries.
  *
  * The ring holds additions that came with an Idempotency-Key, so that those that come again find
  * themselves; their `at` is the replica's own clock and `result` what was added. The first may
@@ -15,6 +16,9 @@
  * be64 0 before the replica's id, so that marks come before all slots. Its keyed_from is the last
  * moment of the slot that it covers.
  *
+ * To erase a deleted counter, each slot is first replaced by a blank one of a later generation.
+ * Its numbers begin again at 0, so a mark counts only for slots of its own generation.
+ *
  * Pure.
  */
 #ifndef QUORATE_SLOT_H
@@ -23,8 +27,10 @@
 #include "quorate/ring.h"
 
 #define QUO_SLOT_FORMAT 1u
+#define QUO_SLOT_FORMAT_WITH_GENERATION 2u
 #define QUO_SLOT_HEADER 33u
-#define QUO_SLOT_VALUE_MAX (QUO_SLOT_HEADER + QUO_RING_BYTES_MAX)
+#define QUO_SLOT_HEADER_MAX (QUO_SLOT_HEADER + 8u)
+#define QUO_SLOT_VALUE_MAX (QUO_SLOT_HEADER_MAX + QUO_RING_BYTES_MAX)
 #define QUO_SLOT_KEY_SUFFIX 8u /* be64 replica id, after the prefix of the counter's name */
 #define QUO_MARK_KEY_SUFFIX 16u
 #define QUO_SLOT_RECORD_MAX (QUO_SLOT_VALUE_MAX + 64u)
@@ -34,7 +40,20 @@ struct quo_slot {
     uint64_t added, taken;
     struct quo_version keyed_from; /* as of a record */
     struct quo_slice ring;         /* borrowed */
+    uint64_t generation;           /* This is the hlc of the seal at which it was blanked, or 0. */
 };
+
+/* Returns the slot with which a generation begins. It has forgotten all keys up to that moment. */
+static inline struct quo_slot quo_slot_blank(uint64_t generation)
+{
+    return (struct quo_slot){.keyed_from = {generation, 0}, .generation = generation};
+}
+
+/* Returns whether the slot was blanked, and has taken neither a number nor a key since. */
+static inline bool quo_slot_is_blank(const struct quo_slot *slot)
+{
+    return slot->generation != 0 && (slot->added | slot->taken) == 0 && slot->ring.len == 0;
+}
 
 size_t quo_slot_size(const struct quo_slot *slot);
 /* Writes quo_slot_size bytes. */
@@ -55,11 +74,21 @@ struct quo_version quo_slot_last(const struct quo_slot *slot);
  * has room for the slot's, which borrows from it then. Returns false if there is no such entry. */
 bool quo_slot_shorten(struct quo_slot *slot, struct quo_version noted, uint8_t *ring);
 
-/* Whether all that is in the slot is deleted. Both of its numbers only grow. */
+/* [Q11] If the slot is of a later generation than *mark, which is all zero if there is none,
+ * replaces that by a mark of nothing, and returns true. */
+bool quo_slot_renew_mark(const struct quo_slot *slot, struct quo_slot *mark);
+
+/* Whether all that is in the slot is deleted. Within a generation both of its numbers only grow.
+ * Requires a mark that quo_slot_renew_mark has seen. */
 static inline bool quo_slot_is_deleted(const struct quo_slot *slot, const struct quo_slot *mark)
 {
-    return slot->added <= mark->added && slot->taken <= mark->taken;
+    return slot->generation < mark->generation ||
+           (slot->added <= mark->added && slot->taken <= mark->taken);
 }
+
+/* Writes the key of a replica's mark, for the counter whose keys begin with `prefix`. `out` has
+ * room for that and QUO_MARK_KEY_SUFFIX bytes. */
+struct quo_slice quo_slot_mark_key(struct quo_slice prefix, uint64_t replica, uint8_t *out);
 
 /* What the slot adds to its counter. */
 int64_t quo_slot_value(const struct quo_slot *slot);

@@ -25,6 +25,7 @@ enum quo_status quo_service_check_and_add(struct quo_service *service,
                                           const struct quo_request *request, quo_answer_fn *answer,
                                           void *context, struct quo_job **ret_job);
 
-quo_fold_fn quo_service_fold_deferred_addition;
+/* Folds the deferred record with this key, which has a type, into its slot. */
+quo_upkeep_fn quo_service_fold_deferred_addition;
 
 #endif

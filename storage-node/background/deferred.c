@@ -9,6 +9,7 @@
 
 #include "api/shared/rpc/deferred.h"
 #include "quorate/own_namespace.h"
+#include "storage-node/background/counter_walk.h"
 #include "storage-node/background/internal.h"
 
 /* Under META: "deferred", be16 partition -> be64 oldest_ms | be64 change_ms. Older releases wrote
@@ -27,12 +28,9 @@ struct deferred_flag {
 
 struct quo_deferrals {
     uint32_t raised, partition; /* how many flags are up, and whose turn it is */
-    bool is_passing, is_reading, has_found;
+    bool is_passing, has_found;
     uint64_t sequence; /* what was on disk when the pass began */
-    uint64_t wake_us;
-    struct quo_question questions[QUO_MENDS_MAX];
-    struct quo_range range; /* The pass has ended if `lo` is empty. */
-    uint8_t lo[QUO_STORAGE_KEY_MAX + 1], hi[3];
+    struct quo_counter_walk walk;
     struct deferred_flag flags[];
 };
 
@@ -151,16 +149,8 @@ static void check_deferring_allowed(const struct quo_server *server,
 /* Passes */
 
 /* A record that was not folded is found again by the next pass. */
-static void ignore_fold_answer(struct quo_server *server, struct quo_question *question,
-                               const struct quo_peer_answer *answer)
-{
-    (void)server, (void)question, (void)answer;
-}
-
-/* Returns whether it has asked a proxy, with this question. */
-static bool ask_proxy_to_fold_addition(struct quo_server *server,
-                                       const struct quo_range_entry *record,
-                                       struct quo_question *question)
+static struct quo_slice choose_addition_to_fold(struct quo_server *server,
+                                                const struct quo_range_entry *record)
 {
     struct quo_deferrals *d = server->background->deferrals;
     const struct quo_entry *entry = &server->partitions[d->partition].entry;
@@ -171,49 +161,13 @@ static bool ask_proxy_to_fold_addition(struct quo_server *server,
         quo_namespace_is_removed(ns) ||
         !quo_entry_has_replica_in_first_n(entry, server->replica,
                                           quo_entry_count_holders(entry, ns)))
-        return false;
+        return quo_slice(NULL, 0);
     d->has_found = true;
     const struct quo_opid opid = quo_deferred_add_opid_of_key(key);
     const uint8_t adders = QUO_MIN(entry->n, quo_entry_count_adders(entry, ns));
-    return quo_slot_choose(quo_get_u64(opid.bytes), entry->replicas, adders) == server->replica &&
-           !QUO_MUTANT(DEFERRED_NOT_FOLDED) &&
-           quo_mend_send_to_proxy_and_await(server, question, ignore_fold_answer, id, key);
-}
-
-static void on_counters_page_read(struct quo_load *load)
-{
-    struct quo_server *server = load->context;
-    struct quo_deferrals *d = server->background->deferrals;
-    struct quo_range_entry record = {.key = {.len = 0}};
-    const bool is_read = load->status == QUO_OK && !quo_tasks_must_stop(server);
-    size_t at = 0, asked = 0;
-    while (is_read && asked < QUO_MENDS_MAX && quo_range_next(&d->range, &at, &record))
-        if (record.key.len > QUO_STORAGE_KEY_PREFIX && record.key.len <= QUO_STORAGE_KEY_MAX)
-            asked += ask_proxy_to_fold_addition(server, &record, &d->questions[asked]);
-    d->has_found |= !is_read;
-    d->range.lo.len = 0;
-    if (is_read && (d->range.more || at < d->range.len) && record.key.len < sizeof d->lo) {
-        quo_slice_copy(d->lo, record.key);
-        d->lo[record.key.len] = 0;
-        d->range.lo.len = record.key.len + 1;
-    }
-    server->store->ops->range_release(server->store, &d->range);
-    d->is_reading = false;
-    d->wake_us = quo_mono_us(server->env) + QUO_SWEEP_PAUSE_US;
-}
-
-static void read_counters_page(struct quo_server *server, struct quo_deferrals *d, size_t lo_len)
-{
-    d->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = on_counters_page_read, .context = server},
-        .lo = quo_slice(d->lo, lo_len),
-        .hi = quo_slice(d->hi, sizeof d->hi),
-        .count_max = QUO_SWEEP_ENTRIES_MAX,
-        .bytes_max = QUO_SWEEP_BYTES_MAX,
-        .value_max = QUO_RECORD_EXPIRY_HEAD,
-    };
-    d->is_reading = true;
-    server->store->ops->range(server->store, &d->range);
+    const bool is_ours =
+        quo_slot_choose(quo_get_u64(opid.bytes), entry->replicas, adders) == server->replica;
+    return is_ours && !QUO_MUTANT(DEFERRED_NOT_FOLDED) ? key : quo_slice(NULL, 0);
 }
 
 static bool are_all_replicas_up(const struct quo_server *server, uint32_t partition)
@@ -234,17 +188,13 @@ static void begin_fold_pass(struct quo_server *server, struct quo_deferrals *d)
         d->partition++;
     if (d->partition == server->partition_count) {
         d->partition = 0;
-        d->wake_us = quo_mono_us(server->env) + ROUND_PAUSE_US;
+        d->walk.wake_us = quo_mono_us(server->env) + ROUND_PAUSE_US;
         return;
     }
     d->is_passing = true;
     d->has_found = false;
     d->sequence = server->stored_sequence;
-    quo_put_u16(d->lo, (uint16_t)d->partition);
-    quo_put_u16(d->hi, (uint16_t)d->partition);
-    d->lo[2] = QUO_COLLECTION_COUNTER;
-    d->hi[2] = QUO_COLLECTION_COUNTER + 1;
-    read_counters_page(server, d, sizeof d->hi);
+    quo_counter_walk_begin(server, &d->walk, d->partition, choose_addition_to_fold);
 }
 
 /* The task */
@@ -252,12 +202,8 @@ static void begin_fold_pass(struct quo_server *server, struct quo_deferrals *d)
 static uint64_t next_deadline(const struct quo_server *server)
 {
     const struct quo_deferrals *d = server->background->deferrals;
-    if (d->raised == 0 || d->is_reading || server->mesh == NULL || quo_tasks_must_stop(server))
-        return UINT64_MAX;
-    for (size_t i = 0; i < QUO_MENDS_MAX; i++)
-        if (d->questions[i].waits > 0)
-            return UINT64_MAX;
-    return d->wake_us;
+    return d->raised == 0 || server->mesh == NULL ? UINT64_MAX
+                                                  : quo_counter_walk_deadline(server, &d->walk);
 }
 
 static void advance_fold_pass(struct quo_server *server)
@@ -267,10 +213,8 @@ static void advance_fold_pass(struct quo_server *server)
         return;
     if (!d->is_passing) {
         begin_fold_pass(server, d);
-    } else if (d->range.lo.len > 0) {
-        read_counters_page(server, d, d->range.lo.len);
-    } else {
-        if (!d->has_found && d->flags[d->partition].sequence <= d->sequence)
+    } else if (!quo_counter_walk_go_on(&d->walk)) {
+        if (!d->has_found && !d->walk.has_failed && d->flags[d->partition].sequence <= d->sequence)
             clear_pending_flag(server, d);
         d->is_passing = false;
         d->partition++;
@@ -299,15 +243,13 @@ static void free_deferrals(struct quo_server *server)
     struct quo_deferrals *d = server->background->deferrals;
     if (d == NULL)
         return;
-    for (size_t i = 0; i < QUO_MENDS_MAX; i++)
-        quo_ask_end_question(server, &d->questions[i]);
-    server->store->ops->range_release(server->store, &d->range);
+    quo_counter_walk_release(server, &d->walk);
     free(d);
 }
 
 static bool is_task_idle(const struct quo_server *server)
 {
-    return !server->background->deferrals->is_reading;
+    return !server->background->deferrals->walk.is_reading;
 }
 
 const struct quo_node_task quo_deferred_task = {

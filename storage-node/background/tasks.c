@@ -17,25 +17,12 @@ enum quo_status quo_tasks_scan_meta_prefix(struct quo_server *server, const char
                                     visit, context);
 }
 
-static const struct quo_node_task *const all[] = {&quo_ask_task,
-                                                  &quo_exchanges_task,
-                                                  &quo_heal_task,
-                                                  &quo_missed_task,
-                                                  &quo_hints_task,
-                                                  &quo_collector_task,
-                                                  &quo_trees_task,
-                                                  &quo_changes_task,
-                                                  &quo_voting_task,
-                                                  &quo_moves_task,
-                                                  &quo_intents_task,
-                                                  &quo_debt_task,
-                                                  &quo_slot_notes_task,
-                                                  &quo_removed_task,
-                                                  &quo_usage_task,
-                                                  &quo_deferred_task,
-                                                  &quo_displaced_task,
-                                                  &quo_note_filters_task,
-                                                  NULL};
+static const struct quo_node_task *const all[] = {
+    &quo_ask_task,        &quo_exchanges_task, &quo_heal_task,         &quo_missed_task,
+    &quo_hints_task,      &quo_collector_task, &quo_trees_task,        &quo_changes_task,
+    &quo_voting_task,     &quo_moves_task,     &quo_intents_task,      &quo_debt_task,
+    &quo_slot_notes_task, &quo_removed_task,   &quo_usage_task,        &quo_deferred_task,
+    &quo_erasure_task,    &quo_displaced_task, &quo_note_filters_task, NULL};
 
 const struct quo_node_tasks quo_background_tasks = {
     .all = all,

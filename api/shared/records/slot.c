@@ -3,23 +3,32 @@
 #include <stdckdint.h>
 
 #include "quorate/record.h"
+#include "quorate/testpoints.h"
 
 #define AT_ADDED 1u
 #define AT_TAKEN 9u
 #define AT_KEYED_FROM 17u
+#define AT_GENERATION 33u
+
+static size_t header_size(uint64_t generation)
+{
+    return generation != 0 ? QUO_SLOT_HEADER_MAX : QUO_SLOT_HEADER;
+}
 
 size_t quo_slot_size(const struct quo_slot *slot)
 {
-    return QUO_SLOT_HEADER + slot->ring.len;
+    return header_size(slot->generation) + slot->ring.len;
 }
 
 void quo_slot_encode(const struct quo_slot *slot, uint8_t *out)
 {
-    out[0] = QUO_SLOT_FORMAT;
+    out[0] = slot->generation != 0 ? QUO_SLOT_FORMAT_WITH_GENERATION : QUO_SLOT_FORMAT;
     quo_put_u64(out + AT_ADDED, slot->added);
     quo_put_u64(out + AT_TAKEN, slot->taken);
     quo_version_encode(slot->keyed_from, out + AT_KEYED_FROM);
-    quo_slice_copy(out + QUO_SLOT_HEADER, slot->ring);
+    if (slot->generation != 0)
+        quo_put_u64(out + AT_GENERATION, slot->generation);
+    quo_slice_copy(out + header_size(slot->generation), slot->ring);
 }
 
 /* The difference of the two numbers; false: it has no 64 bits. */
@@ -43,14 +52,21 @@ static bool is_proper_ring(struct quo_slice ring, struct quo_version keyed_from)
 
 enum quo_status quo_slot_decode(struct quo_slice bytes, struct quo_slot *ret)
 {
-    if (bytes.len < QUO_SLOT_HEADER || bytes.data[0] != QUO_SLOT_FORMAT)
+    const uint64_t generation =
+        bytes.len >= QUO_SLOT_HEADER_MAX && bytes.data[0] == QUO_SLOT_FORMAT_WITH_GENERATION
+            ? quo_get_u64(bytes.data + AT_GENERATION)
+            : 0;
+    const size_t header = header_size(generation);
+
+    if (bytes.len < header || (generation == 0 && bytes.data[0] != QUO_SLOT_FORMAT))
         return QUO_MALFORMED;
 
     const struct quo_slot slot = {
         .added = quo_get_u64(bytes.data + AT_ADDED),
         .taken = quo_get_u64(bytes.data + AT_TAKEN),
         .keyed_from = quo_version_decode(bytes.data + AT_KEYED_FROM),
-        .ring = quo_slice(bytes.data + QUO_SLOT_HEADER, bytes.len - QUO_SLOT_HEADER),
+        .ring = quo_slice(bytes.data + header, bytes.len - header),
+        .generation = generation,
     };
     int64_t value;
     if (!difference(slot.added, slot.taken, &value) || quo_ring_check(slot.ring) != QUO_OK ||
@@ -96,6 +112,22 @@ bool quo_slot_shorten(struct quo_slot *slot, struct quo_version noted, uint8_t *
         return true;
     }
     return false;
+}
+
+bool quo_slot_renew_mark(const struct quo_slot *slot, struct quo_slot *mark)
+{
+    if (slot->generation <= mark->generation || QUO_MUTANT(MARK_OUTLIVES_GENERATION))
+        return false;
+    *mark = quo_slot_blank(slot->generation);
+    return true;
+}
+
+struct quo_slice quo_slot_mark_key(struct quo_slice prefix, uint64_t replica, uint8_t *out)
+{
+    quo_slice_copy(out, prefix);
+    quo_put_u64(out + prefix.len, 0);
+    quo_put_u64(out + prefix.len + QUO_MARK_KEY_SUFFIX - QUO_SLOT_KEY_SUFFIX, replica);
+    return quo_slice(out, prefix.len + QUO_MARK_KEY_SUFFIX);
 }
 
 int64_t quo_slot_value(const struct quo_slot *slot)

@@ -1,6 +1,7 @@
 /* Keys that replicas cannot make equal among themselves: the record that one of them lacks is below
  * a promise it has given, to a proposer that may be gone. A consensus write that changes nothing
- * gets past it. Nodes ask any proxy for that, with MEND; and likewise to fold a deferred addition.
+ * gets past it. Nodes ask any proxy for that, with MEND; and likewise to fold a deferred addition,
+ * or to erase a deleted counter.
  *
  * A few keys are settled at once, and the others wait in a queue. A node that has many keys waits
  * for the answers (MENDED), so it does not overrun the queue. What is refused, it asks for again.

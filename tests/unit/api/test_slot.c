@@ -95,6 +95,23 @@ TEST(test_the_bytes)
     assert_memory_equal(again, bytes, sizeof bytes);
 }
 
+TEST(test_a_generation_has_a_format_of_its_own)
+{
+    static const uint8_t bytes[QUO_SLOT_HEADER_MAX] = {2, [24] = 9, [40] = 9};
+    uint8_t again[QUO_SLOT_HEADER_MAX];
+    const struct quo_slot blank = quo_slot_blank(9);
+    struct quo_slot slot;
+
+    assert_int_equal(quo_slot_size(&blank), sizeof bytes);
+    quo_slot_encode(&blank, again);
+    assert_memory_equal(again, bytes, sizeof bytes);
+    assert_int_equal(quo_slot_decode(quo_slice(bytes, sizeof bytes), &slot), QUO_OK);
+    assert_true(quo_slot_is_blank(&slot) && slot.generation == 9);
+    assert_int_equal(quo_slot_decode(quo_slice(bytes, sizeof bytes - 1), &slot), QUO_MALFORMED);
+    again[40] = 0;
+    assert_int_equal(quo_slot_decode(quo_slice(again, sizeof again), &slot), QUO_MALFORMED);
+}
+
 static void assert_refused(const struct quo_slot *slot)
 {
     uint8_t bytes[QUO_SLOT_HEADER + 2 * QUO_RING_ENTRY_SIZE];

@@ -3,6 +3,7 @@
 #define QUORATE_TESTS_SERVICE_JOB_CALLS_H
 
 #include "proxy/collections/deferred.h"
+#include "proxy/collections/erasure.h"
 #include "proxy/collections/merge.h"
 #include "proxy/collections/sum.h"
 #include "proxy/deletion/deletion.h"
@@ -10,7 +11,21 @@
 #include "proxy/listing/presence.h"
 #include "tests/unit/service/job_nodes.h"
 
-enum job_type { READ, NAMES, EXISTS, GET, APPEND, DELETE, ADD, REMOVE, CLEAR, DEFER, FOLD, MERGE };
+enum job_type {
+    READ,
+    NAMES,
+    EXISTS,
+    GET,
+    APPEND,
+    DELETE,
+    ADD,
+    REMOVE,
+    CLEAR,
+    DEFER,
+    FOLD,
+    MERGE,
+    ERASE
+};
 
 /* The members go into the request. The default level is quorum, and the default limit 100. */
 struct job_call {
@@ -254,6 +269,8 @@ static inline enum quo_status job_start(const struct job_call *c, struct quo_sli
         return quo_service_try_defer_addition(s, &add, c->first, take_response, NULL, job)
                    ? QUO_OK
                    : QUO_BUSY;
+    if (c->type == ERASE)
+        return quo_service_erase_counter(s, ns, prefix, take_response, NULL) ? QUO_OK : QUO_BUSY;
     if (c->type == FOLD)
         return quo_service_fold_deferred_addition(s, ns, folded, take_response, NULL) ? QUO_OK
                                                                                       : QUO_BUSY;

@@ -138,6 +138,7 @@ struct planted_slot {
     uint64_t added, taken;
     bool is_mark, is_damaged;
     int from;       /* This is its keyed_from. */
+    int generation; /* This is the moment at which it was blanked. */
     int op, at, by; /* This is the one entry of its ring, if any. */
 };
 #define PLANT_SLOT(replica, at, ...) plant_slot(replica, at, (struct planted_slot){__VA_ARGS__})
@@ -154,7 +155,8 @@ static inline void plant_slot(uint64_t replica, int at, struct planted_slot of)
 
     if (of.op != 0)
         assert_int_equal(quo_ring_append(&past, &entry, 600, ring, &past), QUO_OK);
-    const struct quo_slot slot = {of.added, of.taken, moment_version(of.from), past.ring};
+    const struct quo_slot slot = {of.added, of.taken, moment_version(of.from), past.ring,
+                                  moment_version(of.generation).hlc};
     quo_put_u64(key + len - 8, replica);
     quo_slot_encode(&slot, value);
     plant_record(COUNTER, quo_slice(key, len), at,

@@ -99,7 +99,8 @@ static inline void answer_next_request(const struct job_call *c, enum job_fault 
     const enum quo_status refusal = r->refusal;
 
     /* A full disk must accept every step of a delete. */
-    if ((c->type == CLEAR || c->type == DELETE) && sent.type == QUO_MESSAGE_STORE)
+    if ((c->type == CLEAR || c->type == DELETE || c->type == ERASE) &&
+        sent.type == QUO_MESSAGE_STORE)
         JOB_CHECK(replica_read(&frame).copy || (replica_read(&frame).kind & QUO_KIND_USES_RESERVE));
     if (fault == LOOP_FULL && got.calls == 0)
         fill_loop();
@@ -165,7 +166,7 @@ static inline void job_run_on(struct quo_service *service, const struct job_call
     JOB_CHECK(got.calls == is_awaited && service->scans.repairs == 0);
     if (is_awaited && c->type != EXISTS)
         JOB_CHECK(got.response.elapsed_us == got.answered_us - began_us);
-    if (is_awaited && c->type != FOLD)
+    if (is_awaited && c->type != FOLD && c->type != ERASE)
         JOB_CHECK(got.answered_us - began_us <
                   (job_want(c).timeout_ms + 2 * nodes.trip_ms) * UINT64_C(1000));
 }
@@ -179,7 +180,7 @@ static inline void job_expect(const struct job_call *c, const char *text, int tr
 {
     job_run(c);
     JOB_CHECK(got.calls == 1 && strcmp(got.text, text) == 0 && trial.trips == trips);
-    if (has_failed() || c->type == DEFER || c->type == FOLD)
+    if (has_failed() || c->type == DEFER || c->type == FOLD || c->type == ERASE)
         return;
     JOB_CHECK(got.response.receipt.n == 3);
     JOB_CHECK(got.response.receipt.level == job_want(c).level || c->fallback != 0 ||

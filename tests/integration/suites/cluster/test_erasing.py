@@ -39,6 +39,8 @@ class Erasing(unittest.TestCase):
             client.request("POST", f"/v1/sets/social/{key}:add",
                            json.dumps({"elements": [element]}),
                            {"Content-Type": "application/json"})
+            client.request("POST", f"/v1/counters/social/{key}:add", json.dumps({"by": 1}),
+                           {"Content-Type": "application/json"})
             for secret in (values["replaced"], values["large"], values["entry"]):
                 wait_until(lambda s=secret: ".sst" in str(files_with(node, s)), 60,
                            "it has reached a table")
@@ -46,25 +48,51 @@ class Erasing(unittest.TestCase):
             names = (key[8:].encode(), element[8:].encode())
             for secret in (values["small"], *names):
                 self.assertTrue(files_with(node, secret))
+            wait_until(lambda: "MANIFEST" in str(files_with(node, names[0])), 60,
+                       "a table begins or ends with the key")
             position = client.request("GET", "/v1/changes/default?since=now").json["position"]
             for path in (f"kv/default/{key}-1", f"kv/default/{key}-2", f"timelines/social/{key}",
-                         f"sets/social/{key}"):
+                         f"sets/social/{key}", f"counters/social/{key}"):
                 self.assertLess(client.request("DELETE", f"/v1/{path}").status, 300)
 
             for name, value in values.items():
                 wait_until(lambda v=value: not files_with(node, v), 60, f"the {name} value is gone")
-            wait_until(lambda: all(name.startswith("MANIFEST") for secret in names
-                                   for name in files_with(node, secret)), 90, "the keys are gone")
+            wait_until(lambda: not any(files_with(node, secret) for secret in names), 90,
+                       "the keys are gone")
             self.assertEqual(self.changes_since(client, position).status, 410)
             position = client.request("GET", "/v1/changes/default?since=now").json["position"]
             node.terminate()
             node.start()
             cluster.wait_for_links()
-            self.assertEqual([files_with(node, secret) for secret in names], [[], []])
             self.assertEqual(client.get("kept").body, kept)
             client.put("new", b"x")
             self.assertEqual([one["key"] for one in
                               self.changes_since(client, position).json["changes"]], ["new"])
+
+    def test_counters_are_exact_while_nodes_erase_them_and_reopen_their_stores(self):
+        def add(name, by):
+            self.assertEqual(client.request("POST", f"/v1/counters/social/{name}:add?level=all",
+                                            json.dumps({"by": by})).status, 204)
+
+        def use_again_until_one_is_gone():
+            """Each of the others is used again at another moment of its erasure."""
+            if len(again) < len(names) - 1:
+                again.append(names[len(again)])
+                add(again[-1], 3)
+            listed = client.request("GET", "/v1/counters/social?level=all").json["counters"]
+            self.assertEqual([counter["name"] for counter in listed], again)
+            return not any(files_with(node, names[-1][8:].encode()) for node in cluster.nodes)
+
+        with Cluster(nodes=3, node_settings=SETTINGS) as cluster:
+            client, again = cluster.client(), []
+            names = [f"{number:03}{os.urandom(24).hex()}" for number in range(60)]
+            for name in names:
+                add(name, 100)
+                self.assertEqual(client.request("DELETE", f"/v1/counters/social/{name}").status, 200)
+            wait_until(use_again_until_one_is_gone, 120, "the last counter has left all files")
+            for name in again:
+                self.assertEqual(client.request("GET", f"/v1/counters/social/{name}").json,
+                                 {"value": 3})
 
     def test_nodes_that_start_together_rewrite_their_files_at_different_times(self) -> None:
         began = time.time()

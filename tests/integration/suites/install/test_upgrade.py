@@ -419,6 +419,30 @@ class Upgrade(unittest.TestCase):
         self.assertEqual({name: append(clients[1], name) for name in ids}, ids)
 
 
+class Erasure(unittest.TestCase):
+    version = OLDEST_PEER
+
+    def test_a_counter_that_the_last_release_has_deleted_is_erased_once_that_is_gone(self):
+        def asked():
+            return node.metric("quorate_node_mends_asked_total")
+
+        settings = "delete_grace_ms = 500; allow_short_delete_grace = true; collect_every_ms = 200;"
+        with Cluster(nodes=1, node_settings=settings, programs=build(self.version)) as cluster:
+            node, path = cluster.nodes[0], "/v1/counters/social/likes"
+            client = cluster.client(contract=None)
+            client.request("POST", f"{path}:add", json.dumps({"by": 100}))
+            self.assertEqual(client.request("DELETE", path).status, 200)
+            restart(node)
+            wait_until(lambda: node.metric("quorate_node_collections_total") >= 8, 60,
+                       "the deletion is sealed")
+            self.assertEqual((asked(), client.request("GET", path).status), (0, 404))
+            restart(cluster.proxies[0])
+            wait_until(lambda: asked() >= 3, 60, "the node asks for the steps")
+            client = cluster.client()
+            client.request("POST", f"{path}:add", json.dumps({"by": 3}))
+            self.assertEqual(client.request("GET", path).json, {"value": 3})
+
+
 class Package(unittest.TestCase):
     """test_upgrade_packages.py has dpkg run the same script, on machines with systemd."""
 
@@ -441,7 +465,8 @@ class Package(unittest.TestCase):
 def load_tests(loader, *_):
     # The first change after a release drops the one before, so any later peer is this very code.
     too_old = VERSIONS[VERSIONS.index(OLDEST_PEER) - 1]
-    return load_for_versions(loader, {Upgrade: [OLDEST_PEER], Package: [too_old, OLDEST_PEER]})
+    return load_for_versions(loader, {Upgrade: [OLDEST_PEER], Erasure: [OLDEST_PEER],
+                                      Package: [too_old, OLDEST_PEER]})
 
 
 if __name__ == "__main__":
