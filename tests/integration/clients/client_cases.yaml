@@ -470,6 +470,15 @@ cases:
     - {transaction: [*cake], marker: "${k}y", marker_terms: tea, raises: MarkerConflict}
     - {get_counters: [bank, [$k, "${k}b", "${k}c", "${k}t"]], gives: [-7, 7, 0, 0]}
 
+  a payment without additions needs terms:
+    in: *all
+    steps:
+    - {transaction: [&sold [!line {put: [bank, $k, sold], only_new: true}]], marker: "${k}z", raises: TypeError}
+    - {keys: [bank, $k], gives: []}
+    - {transaction: [*sold], marker: "${k}z", marker_terms: seat 1}
+    - {transaction: [*sold], marker: "${k}z", marker_terms: seat 1, gives: []}
+    - {transaction: [[!line {put: [bank, "${k}b", sold]}]], marker: "${k}z", marker_terms: seat 2, raises: MarkerConflict}
+
   a payment across namespaces has one marker:
     steps:
     - {transaction: [&sale [&debit !line {add: [bank, $k, -5]}, &credit !line {add: [shop, $k, 5]}]], marker: "${k}z", raises: TypeError}
@@ -487,9 +496,8 @@ cases:
     - {transaction: [&note [!line {put: [shop, "${k}n", tea]}]], marker: "${k}t", marker_terms: tea}
     - {transaction: [*sale], marker: "${k}t", marker_namespace: bank, raises: MarkerConflict}
     - {transaction: [*sale], marker: "${k}t", marker_namespace: bank, marker_terms: tea, gives: []}
-    - {transaction: [*note], marker: "${k}u"}
-    - {transaction: [[!line {put: [bank, "${k}n", x]}, !line {put: [shop, "${k}n", x]}]], marker: "${k}u",
-       marker_namespace: bank, raises: MarkerConflict}
+    - {transaction: [[!line {put: [bank, "${k}n", x]}, !line {put: [shop, "${k}n", x]}]], marker: "${k}t",
+       marker_namespace: bank, marker_terms: cake, raises: MarkerConflict}
     # Errors count only the caller's lines.
     - {transaction: [[*debit, !line {add: [shop, $k, 5], max: 0}]], marker: "${k}y", marker_namespace: bank,
        raises: ConditionFailed, error: {line: 2, failed_line: {namespace: shop}}}

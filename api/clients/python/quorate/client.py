@@ -506,8 +506,9 @@ class Quorate:
         payment was made before, the result is an empty list. So the call can be repeated at any
         time, even after a restore. If the key belongs to another payment or holds other data, this
         raises MarkerConflict. Payments are compared by the keys and amounts of their additions, or
-        instead by the text `marker_terms`. If the lines are in several namespaces,
-        `marker_namespace` has to name one of them, and a repetition should name the same one."""
+        instead by the text `marker_terms`, which is required if no line is an addition. If the
+        lines are in several namespaces, `marker_namespace` has to name one of them, and a
+        repetition should name the same one."""
         call = self._sender.begin(timeout, on_receipt, idempotency_key)
         return _with_marker(self._sender, lines, marker, marker_namespace, marker_terms, call,
                             lambda whole: _transact(self._sender, whole, call))

@@ -27,6 +27,11 @@ class _Marker:
                  payment: List[_Line]) -> None:
         if not payment:
             raise ValueError("a transaction with a marker should have at least one line")
+        # Other lines cannot identify a payment: a repetition may rightly write other values.
+        if terms is None and all(line.operation != "add" for line in payment):
+            raise ValueError("no line is an addition, so marker_terms should say what tells this "
+                             "payment from another, such as its accounts and amount. Keep the "
+                             "marker, and give the same text in each repetition")
         self._key, self._payment = key, payment
         self._terms = None if terms is None else _bytes("marker_terms", terms)
         names = list(dict.fromkeys(line.namespace for line in payment))
@@ -69,8 +74,7 @@ class _Marker:
         if namespace == self._home:
             if marker and (found == own or not is_comparable):
                 return
-        elif found == own and (self._terms is not None or
-                               any(line.operation == "add" for line in self._payment)):
+        elif found == own:
             return
         what = "has a value that is no marker" if not marker else \
             "is the marker of a different payment" if is_comparable and found != own else \
