@@ -468,6 +468,8 @@ cases:
     - {transaction: [*tea], marker: "${k}y", marker_terms: cake, gives: []}
     - {transaction: [*tea], marker: "${k}y", gives: []}
     - {transaction: [*cake], marker: "${k}y", marker_terms: tea, raises: MarkerConflict}
+    - {put: [bank, "${k}booked", !joined ["sums ", !times [32, a]]]}
+    - {transaction: [*tea], marker: "${k}booked", raises: MarkerConflict, error: {detail: !matches different payment}}
     - {get_counters: [bank, [$k, "${k}b", "${k}c", "${k}t"]], gives: [-7, 7, 0, 0]}
 
   a payment without additions needs terms:

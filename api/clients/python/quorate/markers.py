@@ -15,7 +15,8 @@ from .lines import AnyLine, Line, _Line
 from .requests import _about
 from .sender import _Sender
 
-# A marker is empty, or has the kind of its digest and that digest. `quorate import` writes "rows".
+# A marker is empty, or has the kind of its digest and that digest. `quorate import` writes "rows",
+# or "sums", which is its name for "adds".
 MARKER = re.compile(rb"((adds|terms|rows) [0-9a-f]{32})?")
 
 
@@ -68,6 +69,7 @@ class _Marker:
         except QuorateError as error:
             raise _recast(error, "unknown", " The marker's key was in use, but could not be read. "
                                             "Repeat the call with the same marker.") from None
+        found = re.sub(rb"^sums ", b"adds ", found)
         own, marker = self._value(namespace).encode(), MARKER.fullmatch(found)
         is_comparable = marker is not None and marker[2] == own.split()[0]
         # The caller has set the name aside only in one namespace. Elsewhere it may be anybody's.

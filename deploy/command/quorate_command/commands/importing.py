@@ -13,7 +13,7 @@ from quorate_command.cluster.client import Client, Failure, Misuse
 from quorate_command.cluster.connections import connect
 from quorate_command.cluster.namespaces import choose, list_namespaces
 from quorate_command.cluster.wire import VALUE_MAX
-from quorate_command.copies.restore.bookings import MARKED, REPLAYED, UNMARKED
+from quorate_command.copies.restore.bookings import DIFFERENT, MARKED, REPLAYED, UNMARKED
 from quorate_command.copies.restore.fence import own_fence
 from quorate_command.copies.restore.remaining import refuse_late, refuse_recount, tell_remaining
 from quorate_command.copies.restore.sending import Sender
@@ -44,7 +44,8 @@ def register(subparsers) -> None:
                     "into NAMESPACE, whichever namespace the lines name. It also takes CSV, JSON "
                     "documents with --key-column, and the exports of etcd, Consul and DynamoDB. "
                     "If the file has a mistake, nothing is imported. Exit status: 3 if --markers "
-                    "has left out bookings that were imported without it.")
+                    "has left out bookings that were imported without it, or that differ from an "
+                    "application's payment.")
     parser.add_argument("namespace", metavar="NAMESPACE")
     parser.add_argument("file", metavar="FILE", nargs="?", default="-",
                         help="the file to read; default: standard input")
@@ -412,6 +413,10 @@ def tell_exceptions(sender: Sender, namespace: Dict[str, Any]) -> int:
               "the cluster remembers. If a restore has undone one, import it under a new name.")
     if count := left_out[MARKED]:
         print(f"Left out, because their markers exist: {quantity(count, 'bookings')}.")
+    if count := left_out[DIFFERENT]:
+        print("Left out, because an application has paid other accounts or amounts under their "
+              f"markers: {quantity(count, 'bookings')}. Find out from your own records whether "
+              "they are paid. Until then, do not book them in any other way.")
     if count := left_out[UNMARKED]:
         print("Left out, because an import without markers has written them: "
               f"{quantity(count, 'bookings')}. They still have no markers, so take them out of the "
@@ -426,4 +431,4 @@ def tell_exceptions(sender: Sender, namespace: Dict[str, Any]) -> int:
     if sender.given_ttl:
         print(f"The namespace's default ttl of {duration(namespace['ttl'])} applies to "
               f"{quantity(sender.given_ttl, 'values')}.")
-    return 3 if left_out[UNMARKED] else 0
+    return 3 if left_out[UNMARKED] or left_out[DIFFERENT] else 0

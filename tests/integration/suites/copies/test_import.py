@@ -12,6 +12,8 @@ import time
 import unittest
 
 from client import ROOT, Client
+from clients.client_cases import LONG
+from clients.javascript import quorate
 from cluster import Cluster
 from manual.printed import examples_of
 from operations.command import run_command
@@ -303,8 +305,37 @@ class Import(unittest.TestCase):
             self.assertIn("markers exist: 1 booking.", book("m3,marked-0,100\n"))
         self.assertEqual(self.client.get("marked-0", namespace="bank").body, b"1011")
         # Markers last for good, so their values must never change between releases.
+        sums = hashlib.sha256(b"/marked-0/10 /marked-1/-10").hexdigest()[:32]
+        self.assertEqual(self.client.get("paid/m1", namespace="bank").body.decode(), f"sums {sums}")
+        # Release 0.9.0 wrote this one.
         rows = hashlib.sha256(b'[[["marked-0",10,null],["marked-1",-10,null]]]').hexdigest()[:32]
-        self.assertEqual(self.client.get("paid/m1", namespace="bank").body.decode(), f"rows {rows}")
+        self.client.put("paid/m6", f"rows {rows}".encode(), namespace="bank")
+        self.assertIn("markers exist: 1 booking.", book("m6,marked-1,-10\nm6,marked-0,10\n"))
+        self.assertIn("m6 was written before, with other rows", book("m6,marked-0,11\n", 1))
+
+    def test_imports_and_libraries_compare_their_markers(self) -> None:
+        def book(status, **amounts):
+            rows = "".join(f"{name},both/é 1,{amount - 1}\n{name},both/2,{-amount}\n"
+                           f"{name},both/é 1,1\n" for name, amount in amounts.items())
+            return self.take(f"booking,account,amount\n{rows}".encode(), "bank", status,
+                             options=[*BOOK, "--markers=both paid/"])
+
+        def pay(name, amount, **options):
+            return library.transaction([quorate.Line.add("bank", "both/2", -amount),
+                                        quorate.Line.add("bank", "both/é 1", amount)],
+                                       marker=f"both paid/{name}", **options)
+
+        library = self.enterContext(quorate.Quorate(f"http://127.0.0.1:{self.client.port}",
+                                                    timeout=LONG))
+        pay("a", 10)
+        pay("b", 20, marker_terms="tea")
+        self.assertIn("markers exist: 2 bookings.", book(0, a=10, b=21))
+        # The rest of the day is booked, because the application may only have had further lines.
+        self.assertRegex(book(3, a=11, c=300), "(?s)a has the marker of a different payment")
+        self.assertEqual(pay("c", 300), [])
+        self.assertRaises(quorate.MarkerConflict, pay, "c", 301)
+        self.assertEqual(pay("c", 301, marker_terms="tea"), [])
+        self.assertEqual(library.counter("bank", "both/2"), -330)
 
     def test_amounts_with_decimals(self):
         for cell, options, status, said in (

@@ -4,6 +4,7 @@ Without markers, a booking's name is its Idempotency-Key, which only this cluste
 them, it creates a key that every copy has too. Its Idempotency-Key is then new in each run, because
 an earlier one is refused after a restore, whether or not that has undone the booking.
 """
+import hashlib
 import json
 import re
 import secrets
@@ -24,12 +25,13 @@ NO_ETAG = f'"{1:016x}{1:016x}"'  # This ETag is from 1970, so it never matches.
 NDJSON_LINES = 16  # A longer transaction has to be a JSON array.
 PADDED_MAX = 100  # So many markers that begin with a zero show how long such names are.
 REUSED = "idempotency-key-reused"
-# An import's marker has a hash of its rows. Any other value is an application's, and means "paid".
-ROWS = "rows "
-OWN_MARKER = re.compile(ROWS + "[0-9a-f]{32}")
-# A booking is not written if its key is remembered, if its marker exists, or if it has been
-# imported without one.
-REPLAYED, MARKED, UNMARKED = "replayed", "marked", "unmarked"
+# An import's marker has a digest of its rows or sums, and a library's has one of its additions.
+# Any other value is an application's that cannot be compared, and means "paid".
+OWN_MARKER = re.compile("(rows|sums) [0-9a-f]{32}")
+LIBRARY_MARKER = re.compile("adds [0-9a-f]{32}")
+# A booking is not written if its key is remembered, if its marker exists, if that is the marker of
+# an application's different payment, or if it has been imported without one.
+REPLAYED, MARKED, DIFFERENT, UNMARKED = "replayed", "marked", "different", "unmarked"
 
 
 class Conflict(Misuse):
@@ -38,9 +40,21 @@ class Conflict(Misuse):
     exit_status = 1
 
 
-def has_other_rows(found: Document, marker: Item) -> bool:
+def make_marker_values(lines: List[Item]) -> List[str]:
+    """Returns the values that stand for this booking, beginning with the one to write. Stored
+    markers depend on every byte of them, and release 0.9.0 wrote "rows" for additions too."""
+    rows = "rows " + short_hash(sorted((one["key"], one.get("by"), one.get("value"))
+                                       for one in lines))
+    if any("by" not in one for one in lines):
+        return [rows]
+    additions = sorted(f"/{urllib.parse.quote(key_of(one), safe='')}/{one['by']}" for one in lines)
+    digest = hashlib.sha256(" ".join(additions).encode()).hexdigest()[:32]
+    return [f"sums {digest}", f"adds {digest}", rows]
+
+
+def is_other_marker(found: Document, kind: re.Pattern[str], values: List[str]) -> bool:
     value = str(found.get("value"))
-    return bool(OWN_MARKER.fullmatch(value)) and value != marker["value"]
+    return bool(kind.fullmatch(value)) and value not in values
 
 
 class Bookings:
@@ -85,10 +99,14 @@ class Bookings:
     # With markers
 
     def _send_marked(self, client: Client, parcel: Parcel, name: str, lines: List[Item]) -> str:
-        rows = sorted((one["key"], one.get("by"), one.get("value")) for one in lines)
+        values = make_marker_values(lines)
         marker = self._line("put", self._markers + parcel.group, {
-            "value": ROWS + short_hash(rows), "if-none-match": "*", "ttl": "none"})
-        if self._is_marked(client, parcel, marker):
+            "value": values[0], "if-none-match": "*", "ttl": "none"})
+        if found := self._find_marker(client, parcel, values):
+            # The application may only have made further additions, so the import goes on.
+            if "by" in lines[0] and is_other_marker(found, LIBRARY_MARKER, values):
+                warn(f"{printable(parcel.group)} has the marker of a different payment")
+                return DIFFERENT
             return "" if parcel.is_in_doubt else MARKED
         if self._was_transaction(client, name, [marker, *lines]):
             # This is refused if the rows have changed, and otherwise writes nothing.
@@ -101,24 +119,24 @@ class Bookings:
         # The retry then compares that marker.
         raise Failure(f"somebody else has just written {printable(marker['key'])}")
 
-    def _is_marked(self, client: Client, parcel: Parcel, marker: Item) -> bool:
+    def _find_marker(self, client: Client, parcel: Parcel, values: List[str]) -> Optional[Document]:
         names = [parcel.group, *self._find_spellings(client, parcel.group)]
         reads = [self._line("get", self._markers + name, {"level": "strong"}) for name in names]
         found, *others = [take_answer(client, read, json.loads(answer))
                           for read, answer in zip(reads, self._post(client, reads))]
         if not found:
             for name, other in zip(names[1:], others):
-                if other and not has_other_rows(other, marker):
+                if other and not is_other_marker(other, OWN_MARKER, values):
                     raise Conflict(f"{parcel.group} seems to be the booking {name}, which is paid; "
                                    "a spreadsheet may have changed its zeros\n  What to do: write "
                                    "the names as before. If it is a new booking, give it a name "
                                    "that differs in more than zeros.")
-            return False
-        if has_other_rows(found, marker):
+            return None
+        if is_other_marker(found, OWN_MARKER, values):
             raise Conflict(f"{printable(parcel.group)} was written before, with other rows\n  What "
                            "to do: check what it changed. Leave it out, and give what is missing "
                            "another name. If names recur each day, put the day into --markers.")
-        return True
+        return found
 
     def _find_spellings(self, client: Client, name: str) -> List[str]:
         """Returns the other names that a number may be paid under, with more zeros or fewer."""
