@@ -4,9 +4,11 @@ package main
 import (
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -28,7 +30,8 @@ func newKey() string {
 }
 
 func send(method, path, body, key string) (int, string) {
-	for attempt, proxy := 0, current.Load(); attempt < 20; attempt++ {
+	mayResend := true
+	for attempt, proxy := 0, current.Load(); attempt < 20 && mayResend; attempt++ {
 		request, err := http.NewRequest(method, proxies[proxy]+path, strings.NewReader(body))
 		if err != nil {
 			log.Fatal(err)
@@ -50,9 +53,14 @@ func send(method, path, body, key string) (int, string) {
 			if err == nil && !passing[answer.StatusCode] && !contention {
 				return answer.StatusCode, string(text)
 			}
+			mayResend = strings.Contains(string(text), `"not-applied"`)
 		} else {
 			log.Print(err)
+			var failure *net.OpError
+			mayResend = errors.As(err, &failure) && failure.Op == "dial"
 		}
+		// Without a key, a write that arrives late could undo newer ones.
+		mayResend = mayResend || key != "" || method == "GET"
 		proxy = (proxy + 1) % int32(len(proxies))
 		current.Store(proxy)
 		time.Sleep(time.Duration(attempt) * 50 * time.Millisecond)
@@ -73,8 +81,11 @@ func transfer(payment, from, to string, amount uint32) string {
 		return "paid"
 	} else if status == 412 && json.Unmarshal([]byte(text), &problem) == nil && problem.Line == 1 {
 		return "paid before"
+	} else if status == 412 {
+		return "refused: " + text
 	}
-	return "refused: " + text
+	// Other refusals say nothing about an earlier attempt.
+	return "unknown, so remove the cause and repeat this payment: " + text
 }
 
 func main() {

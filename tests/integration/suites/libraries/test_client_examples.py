@@ -76,6 +76,18 @@ class Examples(ClusterTest):
             broken.plan([], "request-lost")
             self.assertIn("/problems/counter-bound", self.call(*command))
             self.assertEqual({request.split()[0] for request in broken.requests}, {"PUT"})
+        # A change of a set has no Idempotency-Key, so it is sent again only if it was refused.
+        for fault in "delayed", "gateway":
+            self.relay.plan([None, None, None, "contention", fault])
+            run = subprocess.run(command, cwd=self.folder, text=True, capture_output=True,
+                                 check=False, timeout=300)
+            self.assertIn("unknown outcome of POST /v1/sets/", run.stderr)
+            self.assertEqual(sum("/v1/sets/" in request for request in self.relay.requests), 2)
+        # The library of HTTP must not resend it either, as some do on a connection that they reuse.
+        self.relay.plan([None, None, None, "delayed"])
+        self.assertNotEqual(subprocess.run(command, cwd=self.folder, capture_output=True,
+                                           check=False, timeout=300).returncode, 0)
+        self.assertEqual(len(self.relay.requests), 4)
 
     def test_python(self):
         self.assert_sells(sys.executable, self.program(README, "python", "example.py"),
@@ -127,6 +139,9 @@ class Examples(ClusterTest):
         self.client.delete("payment/rent-may")
         self.client.put("account/ada", b"29")
         self.assertRegex(self.call(program), "refused: .*counter-bound")
+        self.client.put("account/ada", b"30")
+        self.relay.plan([None, None, None, None, "answer-lost", "forbidden"])
+        self.assertRegex(self.call(program), "unknown, .*forbidden")
 
     def test_c(self):
         program, source = self.folder / "stock", self.program(OTHER_LANGUAGES, "c", "stock.c")
