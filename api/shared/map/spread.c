@@ -111,3 +111,51 @@ uint32_t quo_map_count_ill_spread_partitions(const struct quo_map *map)
         count += !is_spread_over_zones(map, &spread, numbers, &map->entries[i]);
     return count;
 }
+
+static struct quo_shared_machine find_shared_machine_in_entry(const struct quo_map *map,
+                                                              const struct quo_entry *entry)
+{
+    int nodes[QUO_REPLICAS_MAX];
+
+    for (uint8_t i = 0; i < entry->n; i++) {
+        nodes[i] = quo_map_node(map, entry->replicas[i]);
+        for (uint8_t at = 0; at < i && nodes[i] >= 0 && map->nodes[nodes[i]].port != 0; at++) {
+            if (nodes[at] >= 0 &&
+                strcmp(map->nodes[nodes[at]].host, map->nodes[nodes[i]].host) == 0)
+                return (struct quo_shared_machine){&map->nodes[QUO_MIN(nodes[at], nodes[i])],
+                                                   &map->nodes[QUO_MAX(nodes[at], nodes[i])]};
+        }
+    }
+    return (struct quo_shared_machine){};
+}
+
+struct quo_shared_machine quo_map_find_shared_machine(const struct quo_map *map, bool planned)
+{
+    struct quo_shared_machine shared = {};
+
+    for (uint32_t i = 0; i < map->partition_count && shared.one == NULL; i++) {
+        struct quo_entry target;
+        if (planned)
+            quo_map_get_target_entry(map, i, &target);
+        shared = find_shared_machine_in_entry(map, planned ? &target : &map->entries[i]);
+    }
+    return shared;
+}
+
+bool quo_map_has_machines_without_zones(const struct quo_map *map)
+{
+    const char *first = NULL;
+    bool has_several = false;
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        const char *host = map->nodes[i].host;
+        if (map->nodes[i].leaving || map->nodes[i].port == 0)
+            continue;
+        if (memcmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 ||
+            strcmp(host, "localhost") == 0)
+            return false;
+        first = first != NULL ? first : host;
+        has_several |= strcmp(first, host) != 0;
+    }
+    return has_several && !quo_map_has_zones(map);
+}

@@ -39,6 +39,19 @@ struct quo_spread quo_spread_make_zone_rules(const struct quo_map *map, uint8_t 
 /* Counts the partitions whose replicas are not spread as well as the map's zones allow. */
 uint32_t quo_map_count_ill_spread_partitions(const struct quo_map *map);
 
+/* Two nodes that have the same host, and replicas of the same partition. They point into the map,
+ * and are NULL if there are none. */
+struct quo_shared_machine {
+    const struct quo_node_info *one, *other;
+};
+
+/* Looks in the entries, or in the running plan's target if `planned` is set. */
+struct quo_shared_machine quo_map_find_shared_machine(const struct quo_map *map, bool planned);
+
+/* Returns whether the staying nodes are on several machines, but have no zones that would keep a
+ * key's replicas apart. A map with a loopback address can work on only one machine. */
+bool quo_map_has_machines_without_zones(const struct quo_map *map);
+
 /* Sets `least` and `most` of all zones. Requires each zone's `nodes` and the rest of *spread. */
 void quo_spread_set_zone_bounds(struct quo_spread *spread);
 

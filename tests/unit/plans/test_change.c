@@ -668,6 +668,44 @@ TEST(a_cancel_is_refused_only_if_two_nodes_with_partitions_would_share_an_addres
     }
 }
 
+/* Gives each node a machine of its own, and asks for one more node on the first machine. */
+static struct quo_plan_change *want_second_node_on_machine(enum quo_plan_change_type type)
+{
+    setup(NULL);
+    for (uint32_t i = 0; i < map.node_count; i++)
+        snprintf(map.nodes[i].host, sizeof map.nodes[i].host, "10.0.0.%u", i + 1);
+    return want(type, "node-2");
+}
+
+TEST(two_replicas_get_onto_one_machine_only_with_zones)
+{
+    want_second_node_on_machine(QUO_PLAN_ADD);
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+    assert_non_null(strstr(why, "node-1 and node-4 would keep copies of the same keys on one "
+                                "machine, 10.0.0.1. First make each machine a zone"));
+    for (uint32_t i = 0; i < map.node_count; i++)
+        map.nodes[i].zone[0] = (char)('a' + i);
+    spec.changes[0].node.zone[0] = 'a';
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    want_second_node_on_machine(QUO_PLAN_REPLACE);
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+}
+
+TEST(a_shared_machine_stops_no_recovery_and_no_cluster_that_has_one)
+{
+    want_second_node_on_machine(QUO_PLAN_REPLACE);
+    spec.may_amend = true; /* The old node is silent. */
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    snprintf(want_second_node_on_machine(QUO_PLAN_REPLACE)->name, QUO_NAME_MAX, "node-1");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    want_second_node_on_machine(QUO_PLAN_ADD);
+    snprintf(map.nodes[2].host, sizeof map.nodes[2].host, "127.0.0.3");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    setup(NULL); /* This cluster begins to leave its only machine. */
+    snprintf(want(QUO_PLAN_ADD, "")->node.host, sizeof map.nodes[0].host, "10.0.0.2");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+}
+
 static void expect_refusal(enum quo_plan_fault fault, const char *ending)
 {
     assert_int_equal(start(), fault);
