@@ -88,7 +88,8 @@ class Erasing(unittest.TestCase):
             names = [f"{number:03}{os.urandom(24).hex()}" for number in range(60)]
             for name in names:
                 add(name, 100)
-                self.assertEqual(client.request("DELETE", f"/v1/counters/social/{name}").status, 200)
+                self.assertEqual(client.request("DELETE", f"/v1/counters/social/{name}").status,
+                                 200)
             wait_until(use_again_until_one_is_gone, 120, "the last counter has left all files")
             for name in again:
                 self.assertEqual(client.request("GET", f"/v1/counters/social/{name}").json,
