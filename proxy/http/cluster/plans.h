@@ -47,9 +47,9 @@ bool quo_plan_decode_url_name(struct quo_slice name, uint32_t *ret_number,
 #define QUO_PLAN_WAITS_SHOWN 16u
 
 /* Writes a proposed plan. `next` is the map that it would begin with. */
-void quo_plan_render_proposal(const char *name, const struct quo_map *next,
-                              const struct quo_plan_size *size, const struct quo_advice *advice,
-                              struct quo_text *text);
+void quo_plan_render_proposal(const char *name, const struct quo_plan_spec *spec,
+                              const struct quo_map *next, const struct quo_plan_size *size,
+                              const struct quo_advice *advice, struct quo_text *text);
 
 /* Adds members to the answer to a plan that has changed the namespace with this id: the nodes that
  * have not confirmed `next`, and after a removal whether they can still serve it. `informed`: by

@@ -20,8 +20,13 @@ void quo_http_traffic_count_cancelled(struct quo_http_exchange *exchange);
  * Call it every second, with a random `seed`. */
 void quo_http_traffic_report_if_due(struct quo_http *http, uint64_t seed, uint64_t now_us);
 
-/* Asks a few nodes for the reports of all proxies. The exchange must be waiting. `done` gets it as
- * its context, perhaps at once, unless it is refused. */
+/* Asks a few nodes for the reports of all proxies. It works like quo_service_start_survey, but may
+ * call `done` at once. */
+enum quo_status quo_http_traffic_ask_for_reports(const struct quo_http *http, uint32_t timeout_ms,
+                                                 quo_survey_fn *done, void *context,
+                                                 quo_ticket *ret_ticket);
+/* Does the same for an exchange, which must be waiting. `done` gets it as its context, unless it is
+ * refused. */
 void quo_http_traffic_fetch_reports(struct quo_http_exchange *exchange, uint32_t timeout_ms,
                                     quo_survey_fn *done);
 /* Adds up those answers and this proxy's own report. Returns a sum that the caller frees, or NULL

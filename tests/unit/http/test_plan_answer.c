@@ -58,7 +58,7 @@ TEST(a_loss_is_said_before_it_is_accepted)
     assert_int_equal(quo_plan_count_and_check_moves(&next, up, &size, why, sizeof why),
                      QUO_PLAN_FINE);
     assert_int_not_equal(size.lacking, 0);
-    quo_plan_render_proposal("x", &next, &size, &advice, &text);
+    quo_plan_render_proposal("x", &(struct quo_plan_spec){0}, &next, &size, &advice, &text);
     snprintf(part, sizeof part, "\"partitions_without_quorum\":%u,", (unsigned)size.lacking);
     assert_says(part);
 }

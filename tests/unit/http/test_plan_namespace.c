@@ -193,7 +193,8 @@ TEST(it_is_proposed_in_a_cluster_with_zones)
         snprintf(map.nodes[i].zone, sizeof map.nodes[i].zone, "zone-%u", (unsigned)i);
     assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"shop\",\"kind\":\"cas\"}}"),
                      QUO_PLAN_FINE);
-    quo_plan_render_proposal("name", &next, &size, &(struct quo_advice){0}, &text);
+    quo_plan_render_proposal("name", &(struct quo_plan_spec){0}, &next, &size,
+                             &(struct quo_advice){0}, &text);
     assert_non_null(strstr(text.data, "\"moving\":0,"));
     assert_null(strstr(text.data, "zone"));
     quo_text_free(&text);

@@ -11,6 +11,7 @@
 #include "api/shared/runtime/address_hints.h"
 #include "api/shared/runtime/read_file.h"
 #include "quorate/map_file.h"
+#include "quorate/own_namespace.h"
 
 /* A file must not bring a map that a running peer cannot read. A map from a peer is in force
  * already, so refusing it would only leave this process behind. */
@@ -29,6 +30,34 @@ static const char *object_for_older_peers(const struct quo_map_keeper_options *o
     return out;
 }
 
+static bool lists_proxy(const struct quo_map *map, const char *name)
+{
+    for (uint32_t i = 0; i < map->proxy_count; i++) {
+        if (strcmp(map->proxies[i].name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Only a plan makes sure that a proxy which leaves the map outlasts no revocation. A cluster has no
+ * tokens before it has the namespace for its own state. */
+static const char *object_to_unlisting(const struct quo_map *map, const struct quo_map *file,
+                                       char *out, size_t size)
+{
+    for (uint32_t i = 0; i < map->proxy_count && quo_map_cluster_namespace(map) != NULL; i++) {
+        const char *name = map->proxies[i].name;
+
+        if (lists_proxy(file, name))
+            continue;
+        snprintf(out, size,
+                 "proxies: %s is missing, and would go on accepting revoked tokens if it is cut "
+                 "off; put it back, and have the cluster remove it: quorate remove --proxy %s",
+                 name, name);
+        return out;
+    }
+    return NULL;
+}
+
 static void adopt_map_if_valid(void *context, struct quo_map_snapshot *newer, const char *from,
                                bool in_force)
 {
@@ -42,6 +71,9 @@ static void adopt_map_if_valid(void *context, struct quo_map_snapshot *newer, co
             options->object(options->context, &newer->map, objection, sizeof objection);
     if (offer.objection == NULL && from == options->path)
         offer.objection = object_for_older_peers(options, &newer->map, objection, sizeof objection);
+    if (offer.objection == NULL && from == options->path)
+        offer.objection =
+            object_to_unlisting(&(*options->newest)->map, &newer->map, objection, sizeof objection);
     if (!quo_program_may_adopt_map(options->map, *options->newest, &offer))
         return;
     const uint32_t epoch = options->map->epoch, plan = options->map->plan.id;

@@ -314,11 +314,14 @@ class Joining:
                      "quorate status will not notice, and the cluster's tokens will get 503 here")
             return {}
         port = int(self._machine.setting("proxy", "peers.port") or 0) or peers.PROXY_PORT
-        return {"remove_proxies": outdated,
+        # The proxy at the old address was this machine's own, so it is not cut off somewhere.
+        return {"remove_proxies": outdated, "destroyed": True,
                 "add_proxies": {name: {"host": notes.address, "port": port}}}
 
     def _remove_replaced_proxy(self) -> None:
         cluster, host = self._client.get(peers.MAP), self._notes.replaced_host
         names = [proxy["name"] for proxy in cluster.get("proxies", []) if proxy["host"] == host]
         if names and all(node["host"] != host for node in cluster["nodes"]):
-            begin_plan(self._client, self._client.send("POST", PLANS, {"remove_proxies": names}))
+            # With --replace, the operator has promised that a silent machine has stopped for good.
+            change = {"remove_proxies": names, "destroyed": True}
+            begin_plan(self._client, self._client.send("POST", PLANS, change))

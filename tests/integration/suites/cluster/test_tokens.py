@@ -1,19 +1,21 @@
 #!/usr/bin/env python3
 # labels: integration
 """quorate token: what is added works at every proxy, and what is revoked stays so."""
+import base64
 import contextlib
 import json
 import re
 import shutil
 import time
 import unittest
+from typing import Any
 
 from cluster import in_threads, wait_until
 from operations.etcds import Etcd
 from security.access import TOKENS, bearer, identity, reload, sha256
 from security.guarded import ADMIN, GuardedCluster, GuardedTest, add_settings, write_access
 
-PATH = "/v1/cluster/tokens"
+PATH, PLANS, MAP = "/v1/cluster/tokens", "/v1/cluster/plans", "/v1/cluster/map"
 PATIENT = ("--wait", "300")
 
 
@@ -233,7 +235,7 @@ class Unlisted(TokensTest):
         self.second.pause()
         self.assertIn("add --destroyed", self.quorate("remove", "--proxy=proxy-2", status=1).stderr)
         self.second.resume()
-        wait_until(lambda: "nothing is heard" not in self.quorate(
+        wait_until(lambda: "Nothing is heard" not in self.quorate(
             "remove", "--proxy=proxy-2", status=None).stderr, 30, "it is heard again")
         wait_until(lambda: "Not listed in the map: proxy-2" in
                    self.quorate("status", status=None).stdout, 30, "it is named")
@@ -244,6 +246,62 @@ class Unlisted(TokensTest):
         self.second.resume()
         self.assertEqual([self.statuses(token) for token in (gone, TOKENS["reader"], ADMIN)],
                          [[401, 503], [401, 503], [200, 200]])
+
+    def plan(self, step: str, change: object, proxy: int = 0) -> Any:
+        """The id of a plan is its body, so it can be applied without having been proposed."""
+        body = json.dumps(change).encode()
+        name = base64.urlsafe_b64encode(body).decode().replace("=", "~")
+        with contextlib.closing(self.cluster.client(proxy)) as client:
+            if step == "apply":
+                return client.request("POST", f"{PLANS}/{name}:apply", headers=bearer(ADMIN))
+            return client.request("POST", PLANS, body,
+                                  {**bearer(ADMIN), "Content-Type": "application/json"})
+
+    def listed(self) -> list[str]:
+        return [one["name"] for one in self.ask(0, "GET", MAP).json.get("proxies", [])]
+
+    def test_no_plan_or_reload_unlists_a_proxy_that_is_only_cut_off(self) -> None:
+        self.begin(GuardedCluster(nodes=1))
+        self.add("gone", "--watch")
+        removal: dict[str, Any] = {"remove_proxies": ["proxy-2"]}
+        address = {"host": "127.0.0.1", "port": self.cluster.ports.take()}
+        self.assertTrue(self.plan("propose", removal).json["proxies_checked"])
+        self.second.pause()
+        self.addCleanup(self.second.resume)
+        # At first, the node still has the proxy's last report.
+        for step, change in (("apply", removal), ("propose", removal),
+                             ("apply", {**removal, "add_proxies": {"other": address}}),
+                             ("apply", {"remove_proxies": ["proxy-1", "proxy-2"]})):
+            answer = self.plan(step, change)
+            self.assertEqual((answer.status, answer.slug), (409, "node-unreachable"), answer)
+            self.assertIn("heard from proxy-2", answer.problem["detail"])
+        edited = self.ask(0, "GET", MAP).json
+        edited["epoch"] += 1
+        edited["proxies"][1]["name"] = "other"
+        (self.cluster.folder / "map.json").write_text(json.dumps(edited))
+        for process in *self.cluster.nodes, self.first:
+            reload(process, "map.not_taken")
+            self.assertIn("quorate remove --proxy proxy-2", process.log())
+        self.assertEqual(self.listed(), ["proxy-1", "proxy-2"])
+        self.assert_unconfirmed("gone", "Proxy proxy-2 is silent")
+        self.quorate("remove", "--proxy=proxy-2", "--destroyed")
+        wait_until(lambda: self.listed() == ["proxy-1"], 30, "it has left the map")
+        self.revoke("gone")
+
+    def test_a_proxy_without_an_access_file_knows_that_there_are_tokens(self) -> None:
+        cluster = GuardedCluster(nodes=1)
+        config = cluster.proxies[1].config
+        config.write_text(re.sub("access = .*", "", config.read_text()))
+        self.begin(cluster)
+        self.assertEqual(self.post(ADMIN, identity("gone", "")).status, 200)
+        wait_until(lambda: "_cluster" in self.ask(1, "GET", MAP).body.decode(), 30, "it follows")
+        self.first.kill()
+        self.assertEqual(self.plan("apply", {"remove_proxies": ["proxy-1"]}, proxy=1).status, 409)
+
+    def test_without_tokens_a_silent_proxy_needs_no_promise(self) -> None:
+        self.begin(GuardedCluster(nodes=1))
+        self.second.kill()
+        self.quorate("remove", "--proxy=proxy-2")
 
 
 class OtherClusters(TokensTest):

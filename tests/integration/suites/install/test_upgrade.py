@@ -19,6 +19,7 @@ import uuid
 from client import target
 from cluster import BIN, PATIENCE, ROOT, Cluster, Threads, nightly, wait_until
 from releases import OLDEST_PEER, VERSIONS, build, load_for_versions, since
+from security.guarded import ADMIN, add_settings, write_access
 from stores.stored_data import is_kept, read, write
 
 CUSTOMERS = 4
@@ -394,6 +395,19 @@ class Upgrade(unittest.TestCase):
                          {"declined": True, "to_grow": []})
         for process in self.cluster.processes():
             self.assertNotIn("map.not_taken", process.log())
+
+    def test_an_old_proxy_is_not_trusted_to_remove_another(self) -> None:
+        first, second = self.cluster.proxies
+        first.terminate()
+        first.access = first.config.with_suffix(".access")
+        write_access(first, '{ name = "anyone"; watch = true; operate = true; }')
+        add_settings(first, f'access = "{first.access}";')
+        first.start()
+        self.cluster.quorate("-H", f"Authorization: Bearer {ADMIN}", "token", "add", "a", "--watch",
+                             "--wait=0")
+        second.terminate()
+        self.assertIn("older release", self.cluster.quorate("remove", "--proxy=proxy-2", status=1))
+        self.cluster.quorate("remove", "--proxy=proxy-2", "--destroyed")
 
     def test_deleted_entries_stay_deleted_through_either_release(self):
         for process in (self.cluster.nodes[0], self.cluster.proxies[1]):
