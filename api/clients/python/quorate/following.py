@@ -1,7 +1,9 @@
 """Follows a key, a prefix, a timeline, or the changes of a namespace."""
 from __future__ import annotations
 
+import array
 import dataclasses
+import hashlib
 import itertools
 import math
 import time
@@ -26,7 +28,8 @@ FOLLOWED_MAX = 10000  # a follower handles this many keys, or new entries of a t
 # arrivals are rare and followers are many, so the pause doubles while none is found.
 NEWEST_ENTRIES, SWEEP_SECONDS, SWEEP_RATE = 100, 5, 50000
 ROW_BYTES = 200  # an entry takes about this much of a page, besides its value
-SEEN_MAX = 100000  # a follower remembers the ids of this many entries
+SEEN_MAX = 100000  # a sweep rereads this many newest entries, and as many of the older ones
+OLDER_MAX = 10000000  # a follower remembers this many older entries, with 8 bytes for each
 
 
 class Follower(Generator[_T, None, None]):
@@ -225,7 +228,83 @@ def _raised_floor(floor: str, seen: Set[str], sealed: str) -> str:
     newest entries stay above the floor in any case."""
     ids = sorted(seen, reverse=True)
     below_newest = min(sealed, ids[NEWEST_ENTRIES // 2]) if len(ids) > NEWEST_ENTRIES // 2 else ""
-    return max(floor, below_newest, ids[SEEN_MAX] if len(ids) > SEEN_MAX else "")[:32]
+    return max(floor, below_newest)[:32]
+
+
+def _mark_of(id: str) -> int:
+    return int.from_bytes(hashlib.sha256(id.encode()).digest()[:8], "big")
+
+
+class _OlderEntries:
+    """Remembers the entries that are too many for a sweep, but among which a copy may still arrive.
+    They are kept in blocks, which are reread in turns. A block has the highest version that belongs
+    to it and the marks of its entries, and begins where the one before it ends."""
+
+    def __init__(self, sender: _Sender, timeline: _Request, call: _Call) -> None:
+        self._sender, self._timeline, self._call = sender, timeline, call
+        self._blocks: List[Tuple[str, array.array[int]]] = []
+        self._floor = ""  # the first block begins above this version
+        self._reached = ""  # the turns go on with the first block above this version
+
+    def take(self, floor: str, seen: Set[str]) -> str:
+        """Takes over the oldest of the ids above `floor`, and returns the floor of the others."""
+        if not self._blocks:
+            self._floor = floor
+        ids, marks = sorted(id for id in seen if id[:32] > floor), array.array("Q")
+        for number, id in enumerate(ids[:-SEEN_MAX]):
+            marks.append(_mark_of(id))
+            if len(marks) >= SEEN_MAX // 100 and id[:32] != ids[number + 1][:32]:
+                floor = id[:32]
+                self._blocks.append((floor, marks))
+                marks = array.array("Q")
+        if sum(len(marks) for _, marks in self._blocks) > OLDER_MAX:
+            raise ValueError(f"the timeline has more than {OLDER_MAX} entries since its "
+                             "complete-before, so a late copy could be missed: trim it, or use "
+                             "follow_changes()")
+        return floor
+
+    def sweep(self, sealed: str) -> Generator[Entry, None, int]:
+        """Yields what has arrived in the blocks whose turn it is. Returns the bytes read."""
+        low, left, size, kept = self._floor, SEEN_MAX, 0, []
+        for high, marks in self._blocks:
+            # Nothing can arrive in a sealed block any more, so it is read once more and forgotten.
+            if high <= sealed[:32]:
+                size += yield from self._reread(low, high, marks)
+                low = self._floor = high
+                continue
+            if left > 0 and high > self._reached:
+                size += yield from self._reread(low, high, marks)
+                left, self._reached = left - len(marks), high
+            # The next block takes over the range of an empty one.
+            if marks or high == self._blocks[-1][0]:
+                kept.append((high, marks))
+                low = high
+        self._blocks = kept
+        if self._reached >= low:
+            self._reached = ""
+        return size
+
+    def _reread(self, low: str, high: str, marks: array.array[int]) -> Generator[Entry, None, int]:
+        request = dataclasses.replace(self._timeline, query={
+            "limit": str(PAGE), "values": "bytes", "before": f"{int(high, 16) + 1:032x}",
+            **({"after": low} if low else {})})
+        known, found, size, is_whole = set(marks), set(), 0, True
+        for _, answer, page in _pages(self._sender, request, self._call, "before"):
+            is_whole &= answer.receipt is not None and answer.receipt.level in ("quorum", "all")
+            size += _size_of(page["entries"])
+            for row in page["entries"]:
+                found.add(mark := _mark_of(row["id"]))
+                if mark not in known and row["id"][:32] > low and \
+                        (entry := _entry(self._sender, self._timeline, row, answer.receipt,
+                                         self._call)):
+                    yield entry
+        # What has been deleted needs no room, but a weak read may only have missed it.
+        marks[:] = array.array("Q", found if is_whole else found | known)
+        return size
+
+
+def _size_of(rows: List[Dict[str, Any]]) -> int:
+    return sum(ROW_BYTES + len(row.get("value") or "") for row in rows)
 
 
 def _follow_timeline(sender: _Sender, namespace: str, name: Key, after: Optional[str],
@@ -235,7 +314,8 @@ def _follow_timeline(sender: _Sender, namespace: str, name: Key, after: Optional
     first = "" if after is None else _entry_id("after", after)
 
     def changes(call: _Call) -> Generator[Entry, None, None]:
-        floor = first[:32]  # entries with this version or a lower one are no longer looked for
+        floor = first[:32]  # entries up to this version are sealed, or left to `older`
+        older = _OlderEntries(sender, timeline, call)
         seen: Set[str] = set()  # the ids above the floor
         shown: Dict[str, int] = {}  # the ids that were read last, each with its _append_of()
         next_sweep, pause = 0.0, SWEEP_SECONDS
@@ -251,7 +331,7 @@ def _follow_timeline(sender: _Sender, namespace: str, name: Key, after: Optional
                 if unseen and number > 0:
                     pause = SWEEP_SECONDS
                 shown.update({row["id"]: _append_of(row) for row in above})
-                size += sum(ROW_BYTES + len(row.get("value") or "") for row in above)
+                size += _size_of(above)
                 if len(rows) > FOLLOWED_MAX:
                     raise ValueError(f"the timeline has more than {FOLLOWED_MAX} new entries: "
                                      "read them with entries(), and follow it with after=")
@@ -268,7 +348,8 @@ def _follow_timeline(sender: _Sender, namespace: str, name: Key, after: Optional
                         (entry := _entry(sender, timeline, row, receipt, call)):
                     yield entry
             if is_sweep:
-                floor = _raised_floor(floor, seen, sealed)
+                size += yield from older.sweep(sealed)
+                floor = older.take(_raised_floor(floor, seen, sealed), seen)
                 seen = {id for id in seen if id[:32] > floor}
                 shown = {id: one for id, one in shown.items() if id in seen}
                 next_sweep = time.monotonic() + max(pause, size / SWEEP_RATE)
