@@ -24,6 +24,11 @@ def forge(token, cluster, hlc):
     """Raises a token's highest version, as anybody can who knows the cluster's id."""
     raw = bytearray(base64.urlsafe_b64decode(token + "==")[:-16])
     raw[5:13] = hlc.to_bytes(8, "big")
+    return sign(raw, cluster)
+
+
+def sign(raw: bytearray, cluster: str) -> str:
+    """Makes a token of these bytes, for proxies that have no session_key."""
     signature = hmac.digest(DERIVED + bytes.fromhex(cluster), raw, "sha256")[:16]
     return base64.urlsafe_b64encode(raw + signature).decode().rstrip("=")
 

@@ -75,7 +75,8 @@ class _Sender:
         if not call.is_patient and _waits() is _TASK_WAITS:
             needs = frozenset([(part.namespace, part.is_write, *map(part.ask.get, REPLIES))
                                for part in parts])
-            call.take_turn(_Turns.of((self.cluster, call.lane, needs)))
+            # A write waits for the time of its token, which must not cost other users their turns.
+            call.take_turn(_Turns.of((self.cluster, call.lane, needs, self.session.is_ahead())))
         try:
             yield
         finally:

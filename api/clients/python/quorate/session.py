@@ -20,6 +20,7 @@ from .tokens import _Channel, _Tokens, _time_of_token
 PASSIVE_MAX = 4096  # passive writes that a client keeps track of one by one
 REPEAT_SECONDS = 300.0  # to confirm an addition, a client repeats it, if it is this recent
 AHEAD_SECONDS = 600  # no genuine token is this far ahead of the clock
+EARLY_SECONDS = 0.1  # a write that waits so long for its token's time would hold up others
 # The answer to one of these has the version of a key, unless it is about a counter of kind crdt.
 ON_KEYS = {"get", "counter", "put", "delete", "patch", "add"}
 PASSIVE = "session=passive"  # with this preference, a token records a write without delaying it
@@ -101,6 +102,10 @@ class _SessionState:
     def is_relied_on_by(self, part: _Part) -> bool:
         """Every call relies on a user's session, since the token that it leaves is kept."""
         return self._is_users or "session" in self._levels(part)
+
+    def is_ahead(self) -> bool:
+        """Returns whether a user's token is ahead of the clock, as a made-up one can be."""
+        return self._is_users and any(_is_ahead(one, EARLY_SECONDS) for one in self.tokens.texts)
 
     def _levels(self, part: _Part) -> Tuple[Optional[str], Optional[str]]:
         """Returns the level and its fallback, as far as they are known."""
@@ -334,8 +339,7 @@ class _SessionState:
             return True
         # Without a session_key, anybody can make a token that no clock will ever catch up with.
         is_forged = error.slug in ("clock-skew", "session-unsatisfied") and \
-            self._is_users and \
-            any(_time_of_token(one) >> 16 > 1000 * (time.time() + AHEAD_SECONDS) for one in refused)
+            self._is_users and any(_is_ahead(one, AHEAD_SECONDS) for one in refused)
         if error.slug != "bad-session-token" and not is_forged:
             return False
         self._learn_defaults(request, call)
@@ -367,6 +371,10 @@ class _SessionState:
         is_relied_on = any(map(self.is_relied_on_by, parts))
         self._loss = None if is_relied_on else error
         return is_relied_on
+
+
+def _is_ahead(token: str, seconds: float) -> bool:
+    return _time_of_token(token) >> 16 > 1000 * (time.time() + seconds)
 
 
 def _bad_token(detail: str) -> QuorateError:
