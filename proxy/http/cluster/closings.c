@@ -87,7 +87,6 @@ static void on_map_changed(void *context, enum quo_update_result result, uint32_
         quo_problem_set(&problem, QUO_PROBLEM_OUTCOME_UNKNOWN,
                         "The map was changed, but too few replicas of some partition have "
                         "confirmed it.");
-        problem.outcome = QUO_UNKNOWN;
         problem.advice = "Send the request again. quorate status says which nodes are missing.";
         end_work(work, &problem, NULL);
     }

@@ -34,7 +34,7 @@ void quo_problem_set(struct quo_problem *problem, enum quo_problem_type type, co
     va_list args;
 
     problem->type = type;
-    problem->outcome = QUO_NOT_APPLIED;
+    problem->outcome = type == QUO_PROBLEM_OUTCOME_UNKNOWN ? QUO_UNKNOWN : QUO_NOT_APPLIED;
     problem->earlier = QUO_UNKNOWN;
     problem->need = problem->got = QUO_PROBLEM_UNSAID;
     problem->limit = problem->actual = QUO_PROBLEM_UNSAID;

@@ -41,7 +41,8 @@ TEST(every_problem_is_a_document_and_a_page)
         assert_string_equal(YAJL_GET_STRING(member(root, "title")), info->title);
         assert_int_equal(YAJL_GET_INTEGER(member(root, "status")), info->status);
         assert_string_equal(YAJL_GET_STRING(member(root, "detail")), problem.detail);
-        assert_string_equal(YAJL_GET_STRING(member(root, "outcome")), "not-applied");
+        assert_string_equal(YAJL_GET_STRING(member(root, "outcome")),
+                            type == QUO_PROBLEM_OUTCOME_UNKNOWN ? "unknown" : "not-applied");
         assert_string_equal(YAJL_GET_STRING(member(root, "do")), info->advice);
         assert_string_equal(YAJL_GET_STRING(member(root, "request_id")), "id-1");
         assert_null(member(root, "need"));
