@@ -165,8 +165,7 @@ class Mirror:
                 rounds.check_copy(name)
         self.tell_troubles(rounds)
         states = self.states()
-        if not self.args.force and any(isinstance(trouble.failure, NotClosed)
-                                       for trouble in rounds.troubles.values()):
+        if any(isinstance(trouble.failure, NotClosed) for trouble in rounds.troubles.values()):
             raise Failure("the mirror is not finished, because the copy lacks changes that are "
                           "saved here\n  What to do: keep clients away from the copy, and run the "
                           "same command with --leave-open, which writes them.")

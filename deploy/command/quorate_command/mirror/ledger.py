@@ -21,6 +21,8 @@ from quorate_command.copies.directory.index import (CACHE_KIB, COUNTER, KINDS, S
 from quorate_command.copies.restore.fitting import stored_size
 
 FILE = "ledger.db"
+# A pending round has this member if none of it can have been written into an open copy.
+AWAITS_CLOSING = "awaits_closing"
 SUBJECT = "ns, kind, name, member"
 # `is_sure` says that a quorum is known to have the record, so that it need not be written again.
 RECORD = f"({SUBJECT}, digest, expires, size, is_sure, PRIMARY KEY ({SUBJECT})) WITHOUT ROWID"
@@ -219,9 +221,16 @@ class Ledger:
                 WHERE {same('kept', 'due')})""", name)
         growth, puts = self._measure_due(name)
         # After a full copy, reading the namespace is cheaper than following its changes.
-        self.update(name, pending=entry, size=state.size + growth,
+        self.update(name, pending={**entry, AWAITS_CLOSING: True}, size=state.size + growth,
                     position=state.position if "changes" in entry else None)
         return state.size + growth if puts else None
+
+    def stop_awaiting_closing(self) -> None:
+        """This is for all namespaces at once, because an atomic batch can span several."""
+        with self.transaction():
+            for name, state in self.states().items():
+                if state.pending and state.pending.pop(AWAITS_CLOSING, False):
+                    self.update(name, pending=state.pending)
 
     def _measure_due(self, name: str) -> Tuple[int, int]:
         """Returns by how many bytes the pending round grows the namespace, and its writes."""
@@ -280,6 +289,7 @@ class Ledger:
             self._keep("due", name)
             self.replace_tail(name, tail)
             entry: Any = self.state(name).pending
+            entry.pop(AWAITS_CLOSING, None)
             self.update(name, whole=entry, pending=None)
             if is_right:
                 self.update(name, checked=entry["contains_writes_before"])

@@ -2,7 +2,8 @@
 
 A round is on disk before any of it is applied, and applying it twice does no harm. So whatever
 fails, the copy can be brought to one moment of the first cluster without that cluster's help.
-While the copy cannot be closed, nothing is applied, and each round takes in the one before.
+While the copy cannot be closed, no round is begun, and each takes in the one before. A round that
+release 0.9.0 or --leave-open may have begun is completed, because the open copy shows half of it.
 
 A namespace that is in trouble stays where it is, and holds up only its group. An atomic batch can
 span all namespaces of kind cas, so they are one group; every other namespace is one by itself.
@@ -27,6 +28,7 @@ from quorate_command.copies.directory.index import Index, temporary_database
 from quorate_command.copies.restore.fitting import check_quota
 from quorate_command.mirror.closed_copy import NotClosed, report_opening
 from quorate_command.mirror.folder import MirrorFolder, check_source, describe_round
+from quorate_command.mirror.ledger import AWAITS_CLOSING
 from quorate_command.mirror.second_cluster import SecondCluster, find_expiry_limit
 from quorate_command.terminal.progress import Progress
 
@@ -108,6 +110,8 @@ class Rounds:
 
     def complete_pending(self, is_checked: bool = False) -> None:
         """Applies the rounds that are on disk. `is_checked` says that they were staged just now."""
+        if self.args.leave_open or self.args.force:  # --force opens the copy anyway
+            self.ledger.stop_awaiting_closing()
         states, closing, were_open = self.ledger.states(), self.second.closing, set()
         unclosed: Dict[str, NotClosed] = {}
         if self.args.overwrite or self.args.repair:
@@ -121,7 +125,8 @@ class Rounds:
                     try:
                         were_open |= {name} if closing.keep_closed(name) else set()
                     except NotClosed as failure:
-                        unclosed[name] = failure
+                        if state.pending.get(AWAITS_CLOSING):
+                            unclosed[name] = failure
         closing.await_proxies()
         for name, state in states.items():
             if name in unclosed:
@@ -219,12 +224,15 @@ class Rounds:
                 self.troubles.pop(name, None)
                 continue
             day = last["contains_writes_before"].replace(":", "-")
-            self._note(name, Gone(
-                f"the first cluster no longer has {name} (or the token has no right to it)\n  What "
-                "to do: the copy may be all that is left of it, so save it:\n    "
-                f"{self.second.client.command} backup {name}-{day} --namespace "
-                f"{name}\n  Then restore that, or remove the namespace from the second cluster "
-                "too."))
+            advice = (
+                "its last changes are saved here, but the copy lacks them. Let the mirror close "
+                "the copy, or keep clients away from it and add --leave-open. Run the mirror again "
+                "before you back the copy up or remove it." if state.pending else
+                "the copy may be all that is left of it, so save it:\n    "
+                f"{self.second.client.command} backup {name}-{day} --namespace {name}\n  Then "
+                "restore that, or remove the namespace from the second cluster too.")
+            self._note(name, Gone(f"the first cluster no longer has {name} (or the token has no "
+                                  f"right to it)\n  What to do: {advice}"))
         wanted = [name for name in chosen or [] if name in there or name not in states]
         return choose(listed["namespaces"], wanted, "the first cluster") \
             if wanted or not chosen else []

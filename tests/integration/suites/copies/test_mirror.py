@@ -259,16 +259,45 @@ class Guards(MirrorTest):
         self.mirror("--finish", "--metrics=mirror.prom")
         self.assertEqual(read_times(), {})
 
+    def refuse_closing(self, batches: int = 1 << 30) -> tuple[Any, list[str]]:
+        """Returns a relay that lacks the route, like a proxy of 0.9.0, and a command for it."""
+        relay = self.relay(self.target, batches=batches)
+        relay.rewrite = lambda path: "/nothing" if "/closings/" in path else path
+        return relay, ["mirror", "state", "--to", relay.option.removeprefix("--url=")]
+
+    def save_a_change(self) -> list[str]:
+        _, words = self.refuse_closing()
+        self.q.put("bank", "saved", "1")
+        self.mirror("--once", "--leave-open")
+        self.q.put("bank", "saved", "2")
+        self.run_it(self.source, *words, "--once", status=1)
+        return words
+
+    def test_a_forced_end_writes_what_was_only_saved(self) -> None:
+        self.run_it(self.source, *self.save_a_change(), "--finish", "--force")
+        self.assert_equal()
+
+    def test_the_saved_changes_of_a_removed_namespace_come_before_its_backup(self) -> None:
+        words = self.save_a_change()
+        self.source.quorate("namespace", "remove", "bank", "--yes")
+        said = self.run_it(self.source, *words, "--once", status=1)
+        self.assertIn("no longer has bank", said)
+        self.assertNotIn("--namespace bank", said)
+        self.assertIn("--namespace bank",
+                      self.run_it(self.source, *words, "--once", "--leave-open", status=1))
+        self.assertEqual(self.copy.get("bank", "saved").text, "2")
+
     def test_a_copy_that_cannot_be_closed_loses_no_change(self) -> None:
-        """The relay lacks the route, like a proxy of 0.9.0. Its first round is cut off."""
         self.fill()
         self.mirror("--once", "--leave-open")
         self.change()
-        relay = self.relay(self.target, batches=1)
-        relay.rewrite = lambda path: "/nothing" if "/closings/" in path else path
-        words = "mirror", "state", "--to", relay.option.removeprefix("--url=")
+        relay, words = self.refuse_closing(batches=1)
         self.run_it(self.source, *words, "--once", "--leave-open", status=1)
-        relay.batches, before = 1 << 30, self.contents(self.target)
+        relay.batches = 1 << 30
+        # The round that was cut off is completed, and no later one is written.
+        self.assertIn("--leave-open", self.run_it(self.source, *words, "--once", status=1))
+        self.assert_equal()
+        before = self.contents(self.target)
         for change in (self.change_again, lambda: self.q.put("bank", "changed", "old"),
                        lambda: self.q.add("social", "likes", 7)):
             change()
