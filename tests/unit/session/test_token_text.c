@@ -230,6 +230,25 @@ TEST(every_damage_is_noticed)
     assert_int_equal(decode(text, &secret), QUO_INVALID);
 }
 
+TEST(no_time_may_be_above_the_one_that_clients_read)
+{
+    const struct quo_token_secret secret = secret_of("", CLUSTER);
+    char text[QUO_TOKEN_TEXT_MAX + 1];
+
+    for (uint64_t hlc = 7; hlc <= 8; hlc++) {
+        const struct quo_token tokens[] = {
+            {.max_hlc = 7, .low_firm = hlc},
+            {.max_hlc = 7, .low_weak = hlc},
+            {.max_hlc = 7, .count = 1, .entries = {{.key = KEY(1), .seen.hlc = hlc}}},
+        };
+
+        for (size_t i = 0; i < sizeof tokens / sizeof *tokens; i++) {
+            assert_int_equal(quo_token_encode(&tokens[i], &secret, text), QUO_OK);
+            assert_int_equal(decode(text, &secret), hlc == 7 ? QUO_OK : QUO_INVALID);
+        }
+    }
+}
+
 TEST(any_bytes_are_refused)
 {
     static const char letters[] =

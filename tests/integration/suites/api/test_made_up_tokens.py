@@ -37,6 +37,8 @@ def distort(raw: bytearray, chance: random.Random) -> bytearray:
         raw[at:at + 8] = (hlc % 2 ** 64).to_bytes(8, "big")
     for at in FIRM_AT, *(chance.randrange(FIRM_AT, len(raw)) for _ in range(chance.randrange(4))):
         raw[at] = chance.randrange(256)
+    # A proxy refuses a token whose first time is not its highest.
+    raw[5:13] = max(raw[at:at + 8] for at in (5, 13, 21, *range(HEAD + 8, len(raw), ENTRY)))
     return raw
 
 
