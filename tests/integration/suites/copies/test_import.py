@@ -133,6 +133,7 @@ class Import(unittest.TestCase):
         first, named = line("put", "undecided", value="x"), {"idempotency-key": 32 * "e"}
         for one in (line("add", "undecided", by=5), line("add", "undecided", by=5, **named),
                     line("append", "undecided"), line("append", "undecided", **named),
+                    line("append", "undecided", value="x", **{"idempotency-key": f"{17:032}"}),
                     line("delete-timeline", "undecided", keep=1)):
             for data, from_pipe, options in ((first + b"\n" + one, False, []),
                                              (first + b"\n" + one, True, ["--check"]),

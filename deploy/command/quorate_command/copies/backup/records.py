@@ -65,6 +65,14 @@ def is_made_id(text: str) -> bool:
     return may_be_id(text) and text[12] == "0" and FIRST_ID_MS < int(text[:12], 16)
 
 
+def is_exported_entry(item: Document) -> bool:
+    """Exports up to 0.8.0 do not mark an id that a client has chosen. Only the order of the members
+    tells their line from one with an Idempotency-Key of the same form."""
+    key, members = item.get("idempotency-key", ""), list(item)[:4]
+    return is_made_id(key) or may_be_id(key) and members in (
+        ["op", "ns", name, "idempotency-key"] for name in ("key", "key-base64"))
+
+
 def is_exported_sum(item: Document) -> bool:
     """Every release has ended the Idempotency-Key of a counter's line with a hash of its name.
     Those before 0.4.0 hashed the name in other spellings."""
