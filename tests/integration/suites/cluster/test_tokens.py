@@ -266,6 +266,8 @@ class Unlisted(TokensTest):
         removal: dict[str, Any] = {"remove_proxies": ["proxy-2"]}
         address = {"host": "127.0.0.1", "port": self.cluster.ports.take()}
         self.assertTrue(self.plan("propose", removal).json["proxies_checked"])
+        self.assertIn("lists no proxy typo",
+                      self.quorate("remove", "--proxy=typo", status=1).stderr)
         self.second.pause()
         self.addCleanup(self.second.resume)
         # At first, the node still has the proxy's last report.
@@ -275,6 +277,7 @@ class Unlisted(TokensTest):
             answer = self.plan(step, change)
             self.assertEqual((answer.status, answer.slug), (409, "node-unreachable"), answer)
             self.assertIn("heard from proxy-2", answer.problem["detail"])
+            self.assertIn(b"command of 0.10.0", answer.body)
         edited = self.ask(0, "GET", MAP).json
         edited["epoch"] += 1
         edited["proxies"][1]["name"] = "other"
