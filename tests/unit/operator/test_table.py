@@ -133,6 +133,9 @@ class Tables(unittest.TestCase):
         report = "Report;December\n\nsku;name\na;Tea\n"
         self.refused(report, "line 1: an empty row follows", "--names-line", names_line=None)
         self.assertEqual(read(report, names_line=3), {"a": {"name": "Tea"}})
+        for above in "Stock list\n", "sep=;\n":
+            self.refused(f"{above}sku;name\na;Tea\n", "line 2: it begins", "--names-line 2",
+                         names_line=None)
         self.refused(report, "line 9 does not have several cells", names_line=9)
         self.refused("a,b\n", "line 1: there are no rows")
         for empty in "", "\n \n", "\ufeff":
