@@ -37,11 +37,18 @@ static inline bool quo_original_has_record(const struct quo_original *original)
 }
 
 /* [O8] Returns whether the record is the tombstone of a trimming, and not that of a delete of this
- * one entry. Only a trimming takes its version from quo_dot_removal, which names no node. */
+ * one entry. Only the versions of a trimming name no node. */
 static inline bool quo_original_is_trimmed(const struct quo_original *original)
 {
     return quo_original_has_record(original) && original->response->verdict == QUO_VERDICT_ABSENT &&
            original->response->record.version.node == 0;
+}
+
+/* [O10] Returns an hlc above the version of every edit that has begun by now, through any proxy
+ * whose clock agrees with this one's to the millisecond. */
+static inline uint64_t quo_edits_begun_hlc(const struct quo_job *job)
+{
+    return QUO_MAX(quo_job_tick(job).hlc, (quo_wall_ms(job->env) + 1) << 16);
 }
 
 /* Makes a write expire at the same moment as the record, if that expires at all. */

@@ -168,10 +168,15 @@ class Collected(Posts):
         self.copy(path, names=self.homes[:2])
         self.delete_copy(path, self.homes[0])
         wait_until(lambda: self.copy(path, names=self.homes[:1]).status == 409, 60, "it is too old")
-        answer = self.copy(path)
+        answer = self.copy(path, names=self.homes[:2])
         self.assertEqual((answer.slug, self.entries(self.homes[0])), ("entry-too-old", []))
-        self.client.request("PUT", path, "second")
-        self.assertEqual(self.copy(path).json, {"deleted": False, "skipped": 2, "too-old": True})
+
+        def edit():
+            self.client.request("PUT", path, "second")
+            return self.copy(path, names=self.homes[:2]).json
+
+        wait_until(lambda: edit() == {"deleted": False, "skipped": 1, "too-old": True}, 60,
+                   "the delete is collected")
         self.assertEqual(self.texts(), [[], ["second"], []])
 
 

@@ -167,21 +167,21 @@ class OldPosts(ClusterTest):
         return self.enterContext(quorate.Quorate(url, timeout=60))
 
     def test_an_edit_skips_who_lacks_the_post_and_a_repetition_says_so(self):
-        def repeat(followers):
+        def edit_and_repeat():
             try:
-                q.post("social", "ada", "first", followers, entry_id=post)
+                q.edit_post("social", "ada", post, "second", ["keeps", "hides"])
+                q.post("social", "ada", "first", ["hides"], entry_id=post)
             except quorate.QuorateError as error:
-                return error.slug
-            return ""
+                self.assertEqual(error.slug, "entry-too-old")
+                return "followers that lack it" in error.detail
+            return False
 
         q = self.connect(f"http://127.0.0.1:{self.cluster.proxies[0].http_port}")
         post = q.post("social", "ada", "first", ["keeps", "hides"])
         q.delete_entry("social", "hides", post)
-        wait_until(lambda: repeat(["keeps"]) == "entry-too-old", 60, "the post is old")
-        q.edit_post("social", "ada", post, "second", ["keeps", "hides", "new"])
-        self.assertEqual(repeat(["new"]), "entry-too-old")
+        wait_until(edit_and_repeat, 60, "the delete is collected")
         self.assertEqual([[entry.text for entry in q.entries("social", name)]
-                          for name in ("keeps", "hides", "new")], [["second"], [], []])
+                          for name in ("keeps", "hides")], [["second"], []])
 
 
 @unittest.skipUnless(javascript.NODE, "node is not installed (package nodejs)")

@@ -2,6 +2,7 @@
 #include "tests/unit/service/collection_world.h"
 
 #include "proxy/collections/post.h"
+#include "proxy/deletion/deletion.h"
 #include "quorate/testpoints.h"
 
 #define KEY 7u
@@ -96,6 +97,26 @@ static void begin_delete(struct quo_entry_id id)
     world_end_turn(&w);
 }
 
+static void on_trimmed(void *context, const struct quo_deletion_answer *answer)
+{
+    on_answer(context, answer->response);
+}
+
+static void begin_trimming(struct quo_entry_id)
+{
+    const struct quo_deletion_request request = {.ns = &w.map.namespaces[0],
+                                                 .collection = QUO_COLLECTION_TIMELINE,
+                                                 .name = quo_slice_of("t"),
+                                                 .consistency =
+                                                     cw_want(&w, QUO_LEVEL_QUORUM, true)};
+    struct quo_job *job;
+
+    assert_int_equal(
+        quo_service_delete_records(w.services[1].service, &request, on_trimmed, NULL, &job),
+        QUO_OK);
+    world_end_turn(&w);
+}
+
 static const char *shown_in(const char *name)
 {
     const struct quo_page_request request = {.ns = &w.map.namespaces[0],
@@ -159,12 +180,12 @@ static bool is_tombstone_of_second_proxy(const struct world_frame *frame)
 }
 
 /* The delete's tombstone is on its way while a later edit reads and writes the entry. */
-static bool does_edit_outlive_delete(enum quo_mutant mutant)
+static bool does_edit_outlive(void (*begin)(struct quo_entry_id), enum quo_mutant mutant)
 {
     quo_mutant_planted = mutant;
     cw_init(&w, 1);
     append_post(0);
-    begin_delete(entry.id);
+    begin(entry.id);
     cw_run_but(&w, is_tombstone_of_second_proxy);
     world_skip(&w, 1);
     begin_edit(entry.id);
@@ -181,8 +202,10 @@ static bool does_edit_outlive_delete(enum quo_mutant mutant)
 
 TEST(a_delete_beats_an_edit_that_overlaps_it)
 {
-    assert_false(does_edit_outlive_delete(QUO_MUTANT_NONE));
-    assert_true(does_edit_outlive_delete(QUO_MUTANT_ENTRY_DELETED_ONCE));
+    assert_false(does_edit_outlive(begin_delete, QUO_MUTANT_NONE));
+    assert_true(does_edit_outlive(begin_delete, QUO_MUTANT_ENTRY_DELETED_ONCE));
+    assert_false(does_edit_outlive(begin_trimming, QUO_MUTANT_NONE));
+    assert_true(does_edit_outlive(begin_trimming, QUO_MUTANT_ENTRY_TRIMMED_ONCE));
 }
 
 /* The follower has no record of the post, as if its delete had been collected. */
