@@ -68,7 +68,8 @@ uint32_t quo_store_rocksdb_count_unindexed(struct quo_store *store);
 struct quo_store_figures {
     uint64_t memtable_bytes, cache_bytes, cache_pinned_bytes, table_bytes, live_bytes, keys;
     uint64_t compactions_running, flushes_running, compaction_pending_bytes, background_errors,
-        write_stopped, commits, syncs, loads, reopened, damaged_blocks, holes, damaged_tables;
+        write_stopped, commits, syncs, loads, reopened, erase_passes, damaged_blocks, holes,
+        damaged_tables;
     uint64_t outdated_bytes, old_tables, unindexed_partitions, ranges_stopped;
     uint64_t disk_free_bytes, disk_bytes; /* 0: not known */
 };

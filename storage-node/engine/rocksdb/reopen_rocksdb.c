@@ -123,6 +123,7 @@ void quo_rocks_renew_manifest_if_wanted(struct rocks_store *s)
         atomic_store(&s->erase.wants_reopening, false);
         close_database(s);
         s->log_broken = quo_rocks_open_database(s, s->failure) != QUO_OK;
+        atomic_fetch_add_explicit(&s->erase_passes, 1, memory_order_relaxed);
         atomic_store(&s->wants_preloading, true);
         (void)eventfd_write(s->keeper_bell, 1);
     }

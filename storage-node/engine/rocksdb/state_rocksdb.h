@@ -112,7 +112,7 @@ struct rocks_store {
     bool survey;                      /* the keeper must find damage whose keys are not known */
     char survey_message[MESSAGE_MAX]; /* RocksDB's message about it */
 
-    _Atomic uint64_t commits, syncs, loads_served, reopened, ranges_stopped;
+    _Atomic uint64_t commits, syncs, loads_served, reopened, erase_passes, ranges_stopped;
 };
 
 static inline struct rocks_store *rocks_of(const struct quo_store *store)

@@ -59,6 +59,7 @@ class Erasing(unittest.TestCase):
                 wait_until(lambda v=value: not files_with(node, v), 60, f"the {name} value is gone")
             wait_until(lambda: not any(files_with(node, secret) for secret in names), 90,
                        "the keys are gone")
+            self.assertGreater(node.metric("quorate_node_store_erase_passes_total"), 0)
             self.assertEqual(self.changes_since(client, position).status, 410)
             position = client.request("GET", "/v1/changes/default?since=now").json["position"]
             node.terminate()
