@@ -43,12 +43,6 @@ struct quo_slot {
     uint64_t generation;           /* This is the hlc of the seal at which it was blanked, or 0. */
 };
 
-/* Returns the slot with which a generation begins. It has forgotten all keys up to that moment. */
-static inline struct quo_slot quo_slot_blank(uint64_t generation)
-{
-    return (struct quo_slot){.keyed_from = {generation, 0}, .generation = generation};
-}
-
 /* Returns whether the slot was blanked, and has taken neither a number nor a key since. */
 static inline bool quo_slot_is_blank(const struct quo_slot *slot)
 {

@@ -17,6 +17,7 @@ enum remnant_type { USED_SLOT, MARK_OR_CORRECTION, BLANK_SLOT, REMNANT_TYPES };
 
 struct remnant {
     struct remnant *next;
+    struct quo_version last_key; /* A slot has remembered keys up to this moment. */
     size_t suffix_len;
     uint8_t suffix[QUO_DEFERRED_KEY_SUFFIX]; /* Its key has this after the counter's prefix. */
 };
@@ -104,10 +105,11 @@ static void on_write(void *context, const struct quo_response *response);
 static void replace_next_remnant(struct erasure *e)
 {
     const struct remnant *remnant = e->remnants[e->step];
-    const struct quo_slot blank = quo_slot_blank(e->sealed.hlc);
     uint8_t key[KEY_MAX];
 
     if (remnant != NULL) {
+        const struct quo_slot blank = {.keyed_from = remnant->last_key,
+                                       .generation = e->sealed.hlc};
         e->remnants[e->step] = remnant->next;
         memcpy(key, e->prefix, e->prefix_len);
         memcpy(key + e->prefix_len, remnant->suffix, remnant->suffix_len);
@@ -167,7 +169,8 @@ static void begin_step(struct erasure *e)
 }
 
 /* Returns REMNANT_TYPES if the record keeps the counter from being erased now. */
-static enum remnant_type classify(const struct erasure *e, const struct quo_scan_item *item)
+static enum remnant_type classify(const struct erasure *e, const struct quo_scan_item *item,
+                                  struct quo_version *ret_last_key)
 {
     const uint32_t id = quo_collection_ns(e->ns->id, QUO_COLLECTION_COUNTER);
     const size_t suffix_len = item->key.len - e->prefix_len;
@@ -180,9 +183,9 @@ static enum remnant_type classify(const struct erasure *e, const struct quo_scan
         return REMNANT_TYPES;
     if (quo_slot_is_blank(&slot))
         return BLANK_SLOT;
+    *ret_last_key = quo_slot_last(&slot);
     /* The gate must have shut out every repetition of an addition that the slot remembers. */
-    const uint64_t kept_ms =
-        quo_version_ms(quo_slot_last(&slot)) + e->ns->retention_s * UINT64_C(1000);
+    const uint64_t kept_ms = quo_version_ms(*ret_last_key) + e->ns->retention_s * UINT64_C(1000);
     return kept_ms <= quo_version_ms(e->sealed) ? USED_SLOT : REMNANT_TYPES;
 }
 
@@ -196,13 +199,15 @@ static bool keep_remnant(struct erasure *e, const struct quo_scan_item *item)
     if ((item->flags & QUO_RECORD_TOMBSTONE) != 0 ||
         quo_slice_equal(item->key, quo_slot_mark_key(prefix_of(e), 0, key)))
         return true;
-    const enum remnant_type type = classify(e, item);
+    struct quo_version last_key = QUO_VERSION_NONE;
+    const enum remnant_type type = classify(e, item, &last_key);
     struct remnant *remnant =
         type != REMNANT_TYPES ? quo_job_alloc(&e->job, sizeof *remnant) : NULL;
     if (remnant == NULL)
         return false;
-    *remnant =
-        (struct remnant){.next = e->remnants[type], .suffix_len = item->key.len - e->prefix_len};
+    *remnant = (struct remnant){.next = e->remnants[type],
+                                .last_key = last_key,
+                                .suffix_len = item->key.len - e->prefix_len};
     memcpy(remnant->suffix, item->key.data + e->prefix_len, remnant->suffix_len);
     e->remnants[type] = remnant;
     return true;

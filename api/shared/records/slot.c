@@ -118,7 +118,8 @@ bool quo_slot_renew_mark(const struct quo_slot *slot, struct quo_slot *mark)
 {
     if (slot->generation <= mark->generation || QUO_MUTANT(MARK_OUTLIVES_GENERATION))
         return false;
-    *mark = quo_slot_blank(slot->generation);
+    /* It covers the corrections from before the generation began. */
+    *mark = (struct quo_slot){.keyed_from = {slot->generation, 0}, .generation = slot->generation};
     return true;
 }
 

@@ -99,7 +99,7 @@ TEST(test_a_generation_has_a_format_of_its_own)
 {
     static const uint8_t bytes[QUO_SLOT_HEADER_MAX] = {2, [24] = 9, [40] = 9};
     uint8_t again[QUO_SLOT_HEADER_MAX];
-    const struct quo_slot blank = quo_slot_blank(9);
+    const struct quo_slot blank = {.keyed_from = {9, 0}, .generation = 9};
     struct quo_slot slot;
 
     assert_int_equal(quo_slot_size(&blank), sizeof bytes);

@@ -91,6 +91,23 @@ TEST(a_slot_stays_while_its_keys_may_be_repeated)
     assert_int_equal(take_step(), 3);
 }
 
+TEST(a_blank_slot_has_forgotten_only_the_keys_that_it_had)
+{
+    plant_deleted_counter();
+    let_days_pass();
+    assert_int_equal(take_step(), 3);
+    for (uint64_t owner = 101; owner <= 102; owner++) {
+        uint8_t key[3 + QUO_SLOT_KEY_SUFFIX] = {0, 1, 'c'};
+        struct quo_slot slot;
+        quo_put_u64(key + 3, owner);
+        const struct replica_key *held =
+            replica_key(w.replicas, quo_collection_ns(1, COUNTER), quo_slice(key, sizeof key));
+        assert_int_equal(quo_slot_of_record(replica_record(held), &slot), QUO_OK);
+        assert_true(quo_slot_is_blank(&slot));
+        assert_int_equal(slot.keyed_from.hlc, owner == 101 ? moment_version(1).hlc : 0);
+    }
+}
+
 TEST(a_counter_that_one_replica_has_added_to_stays)
 {
     plant_deleted_counter();
