@@ -133,7 +133,7 @@ class Import(unittest.TestCase):
         first, named = line("put", "undecided", value="x"), {"idempotency-key": 32 * "e"}
         for one in (line("add", "undecided", by=5), line("add", "undecided", by=5, **named),
                     line("append", "undecided"), line("append", "undecided", **named),
-                    line("append", "undecided", value="x", **{"idempotency-key": f"{17:032}"}),
+                    line("append", "undecided", **{"idempotency-key": f"{17:032}"}),
                     line("delete-timeline", "undecided", keep=1)):
             for data, from_pipe, options in ((first + b"\n" + one, False, []),
                                              (first + b"\n" + one, True, ["--check"]),
@@ -142,8 +142,6 @@ class Import(unittest.TestCase):
                                  "(?s)line 2: .*--allow-recount.*Nothing was written")
             self.assertIn("--allow-recount", self.take(one, "social", 1, from_pipe=True))
         self.assertNotIn(b"undecided", self.export("social"))
-        # Exports up to 0.8.0 give an id that a client has chosen in this way.
-        self.take(line("append", "chosen", **{"idempotency-key": "0100" + 28 * "1"}), "social")
 
     def test_no_advice_relies_on_the_key_of_a_line(self) -> None:
         lines = [line("add", "own-key", by=5, **{"idempotency-key": "own"}),

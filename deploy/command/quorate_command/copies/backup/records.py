@@ -54,23 +54,11 @@ SortedPage = Tuple[List[Union[bytes, Document]], Optional[str], int]
 T = TypeVar("T")
 
 
-def may_be_id(text: str) -> bool:
-    """A client can choose any id that is not in the future."""
-    return bool(ENTRY_ID.fullmatch(text)) and int(text[:12], 16) < 1000 * (time.time() + 86400)
-
-
 def is_made_id(text: str) -> bool:
     """Tells the id that a proxy has given an entry from a UUID or hash that somebody uses as an
     Idempotency-Key. An id begins with 48 bits of milliseconds, and a counter that is small."""
-    return may_be_id(text) and text[12] == "0" and FIRST_ID_MS < int(text[:12], 16)
-
-
-def is_exported_entry(item: Document) -> bool:
-    """Exports up to 0.8.0 do not mark an id that a client has chosen. Only the order of the members
-    tells their line from one with an Idempotency-Key of the same form."""
-    key, members = item.get("idempotency-key", ""), list(item)[:4]
-    return is_made_id(key) or may_be_id(key) and members in (
-        ["op", "ns", name, "idempotency-key"] for name in ("key", "key-base64"))
+    return bool(ENTRY_ID.fullmatch(text)) and text[12] == "0" and \
+        FIRST_ID_MS < int(text[:12], 16) < 1000 * (time.time() + 86400)
 
 
 def is_exported_sum(item: Document) -> bool:

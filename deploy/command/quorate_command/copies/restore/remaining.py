@@ -8,7 +8,7 @@ from typing import Callable, Iterable, Iterator, Optional
 
 from quorate_command.cluster.client import Failure
 from quorate_command.cluster.wire import dump
-from quorate_command.copies.backup.records import is_exported_entry, is_exported_sum
+from quorate_command.copies.backup.records import is_exported_sum, is_made_id
 from quorate_command.copies.restore.sending import GIVEN_KEY, Sender
 from quorate_command.tables.lines import Item
 from quorate_command.terminal.progress import quantity
@@ -22,7 +22,7 @@ def find_recount(item: Item) -> str:
     protection, because it is forgotten, and no copy of the cluster has it."""
     if item["op"] == "add" and not is_exported_sum(item):
         return "adds to a counter"
-    if item["op"] == "append" and not ("id" in item or is_exported_entry(item)):
+    if item["op"] == "append" and not ("id" in item or is_made_id(item.get("idempotency-key", ""))):
         return "appends an entry without an id"
     if item["op"] == "delete-timeline" and item.get("keep", 0) not in (0, "0"):
         return "shortens a timeline"
