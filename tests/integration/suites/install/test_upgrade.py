@@ -353,7 +353,8 @@ class Upgrade(unittest.TestCase):
         self.assert_file_with_groups_is_refused(node)
 
         self.assertEqual(proxy.terminate(), 0)
-        cluster.quorate(*ADD_GROUPS)
+        wait_until(lambda: "release-too-old" not in cluster.quorate(*ADD_GROUPS, status=None), 30,
+                   "all nodes have noticed that the old proxy is gone")
         self.assertEqual(cluster.client().put("a/b/c", b"value", namespace="ledger").status, 204)
         proxy.start(wait=False)
         wait_until(lambda: "cannot read the cluster" in cluster.quorate("status", status=None), 30,
