@@ -1,8 +1,10 @@
 #include "counter_client.h"
 
+#include "api/shared/rpc/deferred.h"
 #include "proxy/collections/deferred.h"
 #include "proxy/collections/sum.h"
 #include "proxy/deletion/deletion.h"
+#include "storage-node/server/storage_key.h"
 
 #define TRIES 5u
 #define LONG_MS (3 * QUO_DELETE_GRACE_MS)
@@ -132,6 +134,25 @@ void sim_counter_add_some(struct sim *sim, uint64_t count)
 {
     while (count-- > 0 && sim_counter_send_addition(sim, sim_counter.count, 0))
         sim_counter.due += INT64_C(1) << 2 * sim_counter.count++;
+}
+
+bool sim_counter_has_records(const struct sim *sim, const struct quo_entry *entry,
+                             bool only_pending)
+{
+    for (uint8_t i = 0; i < sim->swarm.n; i++) {
+        const struct sim_disk *disk = &sim->disks[sim_node_of(sim, entry->replicas[i])];
+        for (const struct sim_cell *c = disk->cells; c < disk->cells + disk->cell_count; c++) {
+            if (c->family != QUO_FAMILY_DATA || c->visible == NULL)
+                continue;
+            const struct quo_slice key = quo_user_key(quo_slice(c->key->bytes, c->key->len));
+            if (key.len > sizeof PREFIX && memcmp(key.data, PREFIX, sizeof PREFIX - 1) == 0 &&
+                (!only_pending ||
+                 quo_deferred_add_is_pending(quo_get_u32(c->key->bytes + 2), key,
+                                             quo_slice(c->visible->bytes, c->visible->len))))
+                return true;
+        }
+    }
+    return false;
 }
 
 /* ---- faults ---- */

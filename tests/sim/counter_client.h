@@ -34,6 +34,9 @@ void sim_counter_make_addition(const struct sim *sim, uint64_t number, uint64_t 
 bool sim_counter_send_addition(struct sim *sim, uint32_t number, uint64_t digest);
 void sim_counter_check_sum(struct sim *sim, const char *when);
 void sim_counter_add_some(struct sim *sim, uint64_t count);
+/* Returns whether a replica's disk has a record of the counter, or one that waits to be folded. */
+bool sim_counter_has_records(const struct sim *sim, const struct quo_entry *entry,
+                             bool only_pending);
 void sim_counter_restart(struct sim *sim, struct sim_process *process, uint64_t after_us);
 void sim_counter_cut_from_nodes(struct sim *sim, uint32_t node, bool is_cut);
 /* The node still hears proxies if `hears` is set, but nobody hears it. */

@@ -3,9 +3,7 @@
  * to say so. The counter may be deleted, and more than the retention may pass. Every sum is known
  * exactly, and in the end all deferred additions must be folded. Some seeds first carry out a plan,
  * during and after which a busy counter must go on without one replica. */
-#include "api/shared/rpc/deferred.h"
 #include "counter_client.h"
-#include "storage-node/server/storage_key.h"
 
 #define FOLDING_US (200 * SIM_S) /* It may have to wait for comparisons. */
 
@@ -25,23 +23,6 @@ static void check_repetition(struct sim *sim)
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX, "a repeated addition passes for new");
     if (sim_counter_send_addition(sim, number, 1) && sim_counter.response.refusal != QUO_KEY_REUSED)
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX, "a key is taken for another addition");
-}
-
-static bool has_pending(const struct sim *sim, const struct quo_entry *entry)
-{
-    for (uint8_t i = 0; i < sim->swarm.n; i++) {
-        const struct sim_disk *disk = &sim->disks[sim_node_of(sim, entry->replicas[i])];
-        for (const struct sim_cell *c = disk->cells; c < disk->cells + disk->cell_count; c++) {
-            if (c->family != QUO_FAMILY_DATA || c->visible == NULL)
-                continue;
-            const struct quo_slice key = quo_user_key(quo_slice(c->key->bytes, c->key->len));
-            if (key.len > sizeof PREFIX && memcmp(key.data, PREFIX, sizeof PREFIX - 1) == 0 &&
-                quo_deferred_add_is_pending(quo_get_u32(c->key->bytes + 2), key,
-                                            quo_slice(c->visible->bytes, c->visible->len)))
-                return true;
-        }
-    }
-    return false;
 }
 
 /* ---- the phase ---- */
@@ -85,7 +66,8 @@ static void play_outage(struct sim *sim, const struct quo_entry *entry)
         delay_folding(sim, silent, second);
     sim_counter_isolate_node(sim, silent, false, false);
     const uint64_t until = sim->now + FOLDING_US;
-    for (uint64_t us = 10 * SIM_MS; has_pending(sim, entry) && !sim_failed(sim); us += us / 2) {
+    for (uint64_t us = 10 * SIM_MS; sim_counter_has_records(sim, entry, true) && !sim_failed(sim);
+         us += us / 2) {
         sim_counter_check_sum(sim, "during folding");
         if (sim->now > until)
             sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "deferred additions are never folded");

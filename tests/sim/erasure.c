@@ -3,26 +3,10 @@
  * dies, or a replica falls silent. Every sum must be exact, and in the end no replica may have a
  * record of the counter. */
 #include "counter_client.h"
-#include "storage-node/server/storage_key.h"
 
 #define ROUNDS 5u
 #define ERASING_ROUNDS_MAX 12u /* Four would do, but any step may lose a message. */
 #define STEP_US (3 * SIM_S)    /* A collection and the step after it usually take less. */
-
-static bool has_records(const struct sim *sim, const struct quo_entry *entry)
-{
-    for (uint8_t i = 0; i < sim->swarm.n; i++) {
-        const struct sim_disk *disk = &sim->disks[sim_node_of(sim, entry->replicas[i])];
-        for (const struct sim_cell *c = disk->cells; c < disk->cells + disk->cell_count; c++) {
-            if (c->family != QUO_FAMILY_DATA || c->visible == NULL)
-                continue;
-            const struct quo_slice key = quo_user_key(quo_slice(c->key->bytes, c->key->len));
-            if (key.len > sizeof PREFIX && memcmp(key.data, PREFIX, sizeof PREFIX - 1) == 0)
-                return true;
-        }
-    }
-    return false;
-}
 
 /* Returns at some moment of the step that the controller asks for next. */
 static void await_step(struct sim *sim, const struct quo_entry *entry)
@@ -79,7 +63,8 @@ void sim_erasure_play(struct sim *sim, uint32_t partition)
         disturb_step(sim, entry);
     }
     delete_counter(sim);
-    for (uint32_t round = 0; has_records(sim, entry) && !sim_failed(sim); round++) {
+    for (uint32_t round = 0; sim_counter_has_records(sim, entry, false) && !sim_failed(sim);
+         round++) {
         if (round == ERASING_ROUNDS_MAX)
             sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "a deleted counter is never erased");
         sim_counter_jump_days(sim);
