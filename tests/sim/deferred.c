@@ -4,6 +4,7 @@
  * exactly, and in the end all deferred additions must be folded. Some seeds first carry out a plan,
  * during and after which a busy counter must go on without one replica. */
 #include "counter_client.h"
+#include "quorate/slot.h"
 
 #define FOLDING_US (200 * SIM_S) /* It may have to wait for comparisons. */
 
