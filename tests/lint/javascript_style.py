@@ -13,7 +13,7 @@ from tree import CannotRun, Tree
 TOOLS = pathlib.Path(__file__).resolve().parent / "javascript"
 PAGE = "proxy/http/pages/browser/"
 TSC = ["tsc", "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--strict", "false",
-       "--target", "es2025", "--lib", "es2025,dom"]
+       "--target", "es2026", "--lib", "es2026,dom"]
 
 
 def files(tree: Tree) -> list[str]:

@@ -13,8 +13,8 @@ from npm_tools import install
 
 HERE = pathlib.Path(__file__).resolve().parent
 CLIENT = HERE.parents[1] / "api" / "clients" / "javascript"
-OPTIONS = ["--strict", "--noEmit", "--allowJs", "--target", "es2025", "--module", "nodenext",
-           "--lib", "es2025,dom"]
+OPTIONS = ["--strict", "--noEmit", "--allowJs", "--target", "es2026", "--module", "nodenext",
+           "--lib", "es2026,dom"]
 
 
 class Types(unittest.TestCase):
