@@ -4,7 +4,14 @@
 
 #include <stdint.h>
 
-enum quo_status {
+/* Only clang-tidy reports an ignored status, so the files of the first release are left alone. */
+#ifdef __clang_analyzer__
+#define QUO_MUST_BE_USED [[nodiscard]]
+#else
+#define QUO_MUST_BE_USED
+#endif
+
+enum QUO_MUST_BE_USED quo_status {
 #define QUO_STATUS(name, value, text) QUO_##name = (value),
 #include "quorate/status.def"
 #undef QUO_STATUS

@@ -21,7 +21,7 @@ def setUpModule():
     if not shutil.which("micromamba"):
         raise unittest.SkipTest("micromamba is not installed, so conda-forge's RocksDB is not here")
     prefix = call(ROOT / "deploy" / "fetch-rocksdb", BIN.parent).strip()
-    options = ["-Wno-dev", "-DQUO_TESTPOINTS=ON", f"-DCMAKE_PREFIX_PATH={prefix}"]
+    options = ["-Wno-author", "-DQUO_TESTPOINTS=ON", f"-DCMAKE_PREFIX_PATH={prefix}"]
     compile_in(BUILD, ROOT, options, (*PROGRAMS, "test-clock"))
     suites = re.findall(rf"(?m)#\d+: ({SUITES})$", call("ctest", "--test-dir", BUILD, "-N"))
     assert suites
