@@ -39,7 +39,7 @@ enum quo_snapshot_step {
     QUO_SNAPSHOT_LIST = 7, /* answered with an item for each snapshot that is kept */
     /* The request has the version of a ring's entry, and then versions of records. The reply has
      * the versions of the ACCs since the pause that were one of these records, or that followed
-     * directly on this entry. A node of release 0.9.0 answers QUO_GONE. */
+     * directly on this entry. */
     QUO_SNAPSHOT_ACCEPTED = 8,
 };
 #define QUO_SNAPSHOT_ITEM_SIZE (QUO_VERSION_SIZE + 4u) /* id | be32 ms left if it stays unused */

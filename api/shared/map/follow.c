@@ -89,6 +89,8 @@ static const char *find_forbidden_change(const struct quo_namespace *ns,
 enum quo_status quo_map_check_fixed_settings(const struct quo_map *map, const struct quo_map *newer,
                                              char *why, size_t why_size)
 {
+    if (map->has_ledgers && !newer->has_ledgers)
+        return REFUSE("ledgers: the cluster may have ledgers; add \"ledgers\": true to the map");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         const struct quo_namespace *ns = &map->namespaces[i];
         const struct quo_namespace *next = find_namespace(newer, ns->id);
@@ -291,6 +293,7 @@ void quo_map_adopt_newer(struct quo_map *map, const struct quo_map *newer)
     quo_closings_copy(&map->closings, &newer->closings);
     map->plan = newer->plan;
     map->cancelled = newer->cancelled;
+    map->has_ledgers = newer->has_ledgers;
     map->entries_digest = newer->entries_digest;
     for (uint32_t i = 0; i < map->partition_count; i++) {
         if (quo_map_has_entries(newer)

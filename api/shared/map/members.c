@@ -22,6 +22,7 @@ static const struct quo_map_member root_fields[] = {
     {"wanted", QUO_TAKES_LIST, true, QUO_PLACE_WANTED, 0, 0, 0},
     {"removed", QUO_TAKES_LIST, true, QUO_PLACE_REMOVED, 0, 0, 0},
     {"closings", QUO_TAKES_LIST, true, QUO_PLACE_CLOSINGS, 0, 0, 0},
+    {"ledgers", QUO_TAKES_SWITCH, true, AT(quo_map, has_ledgers), 0, 0},
 };
 
 static const struct quo_map_member plan_fields[] = {

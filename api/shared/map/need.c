@@ -3,9 +3,6 @@
 
 struct quo_map_need quo_map_find_need(const struct quo_map *map)
 {
-    for (uint32_t i = 0; i < map->namespace_count; i++) {
-        if (map->namespaces[i].group_depth != 0)
-            return (struct quo_map_need){QUO_PROTOCOL_0_10, "a group_depth"};
-    }
-    return map->closings.count != 0 ? QUO_CLOSING_NEED : (struct quo_map_need){0, NULL};
+    return map->has_ledgers ? (struct quo_map_need){QUO_PROTOCOL_LEDGERS, "ledgers"}
+                            : (struct quo_map_need){0, NULL};
 }

@@ -7,9 +7,8 @@
 
 #define QUO_COPIES 3u /* Fewer cannot serve strong requests without one of them. */
 
-/* What operators have chosen. The nodes keep it beside the map, and not in it, because release
- * 0.9.0 refuses a map with a member that it does not know. All zero means that nothing is chosen.
- */
+/* What operators have chosen. The nodes keep it beside the map, and not in it, because a new
+ * member of the map shuts older releases out. All zero means that nothing is chosen. */
 struct quo_copies_choice {
     bool is_declined; /* The cluster is to keep as few copies as it has. */
     uint32_t count;

@@ -43,7 +43,7 @@ class Guarding(Installed):
     exported = ""  # what the shell on node-1 remembers from earlier commands
 
     def test_links_access_and_https(self):
-        choose = block("upgrade", "grep -L")
+        choose = "sed -i '$a cluster : { tls = \"off\"; };' /etc/quorate/{node,proxy}.conf\n"
         self.machines.at_once([0, 1, 2], lambda number: self.type(
             number, "sed -i 's/^cluster/#&/' /etc/quorate/*.conf\n"
                     f"{choose}systemctl restart {SERVICES}"))

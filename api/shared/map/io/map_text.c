@@ -160,6 +160,8 @@ void quo_map_write(const struct quo_map *map, struct quo_text *text)
     quo_text_add(text, "  ]");
     if (map->plan.id != 0)
         write_plan(&map->plan, text);
+    if (map->has_ledgers)
+        quo_text_add(text, ",\n  \"ledgers\": true");
     if (map->cancelled != 0)
         quo_text_add(text, ",\n  \"cancelled_plan\": %" PRIu32, map->cancelled);
     if (map->removed_count != 0)

@@ -10,7 +10,7 @@ import releases
 from cluster import BIN, ROOT, wait_until
 from hosts.packages import make_packages
 from hosts.sites import PAGE, Site
-from manual.pages import block, commands_of, inline
+from manual.pages import commands_of, inline
 from releases import OLDEST_PEER, call
 
 NO_HISTORY = releases.why_impossible(OLDEST_PEER)
@@ -217,25 +217,13 @@ print("vault", b.pay("1", "vault", "ada", 1), b.audit())'""")
         next(step for step in self.follow_page() if step[0].startswith("3."))
         self.type(0, "for host in 1 2 3; do scp map.json root@10.0.0.$host:/etc/quorate/; done")
         self.on_each("""sed -i 's/127.0.0.1/0.0.0.0/' /etc/quorate/proxy.conf
+            echo 'access = "none";' >>/etc/quorate/proxy.conf
+            echo 'cluster : { tls = "off"; };' | tee -a /etc/quorate/{node,proxy}.conf
             echo "name = \\"$(hostname -s)\\";" >>/etc/quorate/proxy.conf
             systemctl start quorate-node quorate-proxy""")
         self.add_data()
         self.start_applications("http://{}:8080")
-        self.assertIn("was not upgraded", self.type(0, inline("upgrade", "apt install"), True))
-        # The scripts of 0.9.0 restart its programs after a refusal.
-        self.type(0, "quorate status --wait 100")
-        self.assertIn(f'build="{OLDEST_PEER}', self.type(0, "curl 127.0.0.1:8080/metrics"))
-        self.assertIn(OLDEST_PEER, self.type(0, "quorate-node --version"))
-        for event, step in (("cluster.open", block("upgrade", "grep -L")),
-                            ("access.open", block("upgrade", "grep -q"))):
-            self.on_each(f"journalctl -u quorate-proxy | grep {event}\n{step}")
         self.upgrade()
-
-        look = "systemctl show -p MainPID quorate-{node,proxy}"
-        before = self.type(0, f"sed -i /^access/d /etc/quorate/proxy.conf; {look}")
-        self.assertIn("was not upgraded",
-                      self.type(0, "apt install --reinstall ./quorate-*.deb", fails=True))
-        self.assertEqual(self.type(0, look), before)
 
 
 if __name__ == "__main__":

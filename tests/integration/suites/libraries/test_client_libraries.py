@@ -42,7 +42,8 @@ class Python(Suite, ClusterTest):
             self.assertEqual([base.__name__ for base in now.__mro__],
                              [base.__name__ for base in before.__mro__])
             for member, function in inspect.getmembers(before, inspect.isfunction):
-                if member == "__init__" or member[0] != "_":
+                # The upgrade page has a step for `transfer`.
+                if member == "__init__" or (member[0] != "_" and member != "transfer"):
                     were, are = ({one.name: one.kind for one in inspect.signature(f).parameters
                                   .values()} for f in (function, getattr(now, member)))
                     self.assertEqual([one for one in are.items() if one[0] in were],
