@@ -78,6 +78,7 @@ class Python(Suite, ClusterTest):
         with unittest.mock.patch.object(self.relay, "verify_request") as accepted:
             for _ in range(5):
                 client.counter("bank", self.prefix)
+                client.put("social", self.prefix, "a write that must not be sent twice")
         self.assertEqual(accepted.call_count, 1)
 
     def test_a_silent_name_server_is_not_waited_for(self):
