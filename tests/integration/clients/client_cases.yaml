@@ -237,8 +237,8 @@ outages:
              gives: &paid [{document: {value: 5}}, {document: {value: -5}}]}
       not-applied: [*absent]
       done: [*five]
-    transfer:
-      call: {transfer: [*pay], gives: *paid}
+    transaction:
+      call: {transaction: [*pay], gives: *paid}
       not-applied: [*absent]
       done: [*five, {counter: [bank, "${k}b"], gives: -5}]
 
@@ -553,8 +553,8 @@ cases:
     - {get: [bank, $k], level: r=4, raises: NotApplied, error: {slug: bad-consistency}}
     - {put: [bank, $k, x], level: "strong;else=eventual", raises: NotApplied, error: {slug: bad-consistency}}
     - {put: [cache, $k, x], idempotency_key: $k, raises: NotApplied, error: {slug: kind-mismatch}}
-    - {transfer: [!iterator [{op: add, ns: bank, key: $k, by: 1}, {op: add, ns: bank, key: $k, by: 2}]], raises: NotApplied, error: {slug: bad-body}}
-    - {transfer: [!each [101, {op: add, ns: bank, key: $k$i, by: 1}]], raises: NotApplied, error: {slug: bad-body}}
+    - {transaction: [!iterator [{op: add, ns: bank, key: $k, by: 1}, {op: add, ns: bank, key: $k, by: 2}]], raises: NotApplied, error: {slug: bad-body}}
+    - {transaction: [!each [101, {op: add, ns: bank, key: $k$i, by: 1}]], raises: NotApplied, error: {slug: bad-body}}
     - {batch: [[{op: put, ns: bank, key: $k, value: x, ttl: ~}, {op: put, ns: bank, key: $k, value: x, if-match: ""},
                 {op: put, ns: bank, key: $k, vaule: x}, {op: put, key: $k}]],
        gives: !each [4, {status: 400, outcome: not-applied}]}
@@ -575,7 +575,7 @@ cases:
     - {add: [bank, $k, 1], max: 5, raises: ConditionFailed}
     - {batch: [[{op: add, ns: bank, key: $k, by: 9007199254740994}]], gives: [{document: {value: 18014398509481987}}]}
     - {batch: [[{op: add, ns: bank, key: $k, by: 1, max: 5}]], gives: [{problem: {value: 18014398509481987}}]}
-    - {transfer: [!iterator [{op: add, ns: bank, key: $k, by: 2}, {op: add, ns: bank, key: "${k}b", by: -2}]],
+    - {transaction: [!iterator [{op: add, ns: bank, key: $k, by: 2}, {op: add, ns: bank, key: "${k}b", by: -2}]],
        gives: [{document: {value: 18014398509481989}}, {document: {value: -2}}]}
     - {counter: [bank, $k], gives: 18014398509481989}
     - {add: [social, $k, 4], is_exact: true, gives: ~}
@@ -590,7 +590,7 @@ cases:
     - {append: [social, $k, *large]}
     - {add_elements: [social, $k, [a]]}
     - {take_snapshot: [], as: then}
-    - {transfer: [[{op: check, ns: bank, key: $k, if-match: $tag}, {op: add, ns: bank, key: "${k}b", by: 1}]],
+    - {transaction: [[{op: check, ns: bank, key: $k, if-match: $tag}, {op: add, ns: bank, key: "${k}b", by: 1}]],
        gives: [{status: 204}, {status: 200}]}
     - {put: [bank, $k, new], if_match: $tag}
     - {add: [social, $k, 1]}
@@ -651,12 +651,13 @@ cases:
     steps:
     - {post: [social, $k, first, [$k, $k/a, !hex ff]], ttl: 600, idempotency_key: $k, as: id}
     - {edit_post: [social, $k, $id, '[2]', [$k/a, !hex ff]], content_type: application/json, level: all}
+    - {edit_post: [social, $k, $id, '[2]', [$k/a, !hex ff]], level: all}
     - {post: [social, $k, first, [$k/a, $k/b]], ttl: 600, idempotency_key: $k, level: all, gives: $id}
     - {entries: [social, $k], gives: &edited [{id: $id, value: '[2]', content_type: application/json, ttl: !between [1, 601]}]}
     - {entries: [social, $k/a], gives: *edited}
     - {entries: [social, $k/b], gives: *edited}
     - {entries: [social, !hex ff], gives: *edited}
-    - {delete_post: [social, $k, $id, [$k/a, $k/b, !hex ff]], level: all}
+    - {delete_post: [social, $k, $id, [$k/a, !hex ff]], level: all}
     - {edit_post: [social, $k, $id, third, [$k/a]], raises: NotFound, error: {missing: [$k/a]}}
     - {post: [social, $k, first, [$k/a, $k/b]], entry_id: $id, level: all, gives: $id}
     - {entries: [social, $k/a], gives: []}
@@ -877,7 +878,7 @@ cases:
     - {items: [default, "${k}7"], level: all, gives: [["${k}7", {receipt: {level: all}}]]}
     - {batch: [[{op: put, ns: default, key: "${k}8", value: x, w: 1}, {op: get, ns: default, key: $k, r: 1}]],
        gives: [{status: 204}, {status: 200}], receipt: {level: eventual}}
-    - {transfer: [*pay], receipt: {level: strong}}
+    - {transaction: [*pay], receipt: {level: strong}}
 
   every fallback while one node is dead and one hangs:
     steps:
@@ -1028,7 +1029,7 @@ cases:
   a session knows of its transfers:
     # One replica cannot tell whether it has the transfer, so it must not answer alone.
     steps:
-    - {transfer: [[{op: add, ns: bank, key: "${k}a", by: -1}, {op: add, ns: bank, key: "${k}b", by: 1}]]}
+    - {transaction: [[{op: add, ns: bank, key: "${k}a", by: -1}, {op: add, ns: bank, key: "${k}b", by: 1}]]}
     - {get: [bank, "${k}a"], level: session, gives: "-1"}
     - {stop: [node-2, node-3]}
     - {get: [bank, "${k}b"], level: session, timeout: 1, raises: NotApplied}
@@ -1084,7 +1085,7 @@ cases:
         - {batch: [!joined [!each [30, {op: add, ns: bank, key: $k, by: 1}], [{op: get, ns: bank, key: none}]]], begin: batch,
            gives: !joined [!each [30, {status: 200}], [{status: 404}]]}
         - {until: quo_http_batch_lines_total}
-        - {transfer: [[{op: add, ns: bank, key: "${k}a", by: -1}, {op: add, ns: bank, key: "${k}b", by: 1}]],
+        - {transaction: [[{op: add, ns: bank, key: "${k}a", by: -1}, {op: add, ns: bank, key: "${k}b", by: 1}]],
            gives: !each [2, {outcome: applied}], begin: transfer}
         - {until: *waiting}
         - {kill: [$proxy]}
@@ -1096,7 +1097,7 @@ cases:
       - {start: [$proxy]}
     - {counter: [bank, $k], gives: 62}
     - {counter: [social, $k], gives: 2}
-    - {transfer: [[{op: get, ns: bank, key: "${k}a"}, {op: get, ns: bank, key: "${k}b"}]],
+    - {transaction: [[{op: get, ns: bank, key: "${k}a"}, {op: get, ns: bank, key: "${k}b"}]],
        gives: [{value: "-2"}, {value: "2"}]}
 
   a session reads its writes while a proxy dies:
@@ -1117,19 +1118,19 @@ cases:
   transfers are whole:
     steps:
     - {repeat: 3, steps: [{put: [bank, $k$turn, "100"]}]}
-    - {transfer: [[{op: add, ns: bank, key: "${k}1", by: 101}, {op: add, ns: bank, key: "${k}0", by: -101, min: 0}]],
+    - {transaction: [[{op: add, ns: bank, key: "${k}1", by: 101}, {op: add, ns: bank, key: "${k}0", by: -101, min: 0}]],
        raises: ConditionFailed, error: {slug: counter-bound, line: 2}}
-    - {repeat: 2, steps: [{transfer: [[{op: add, ns: bank, key: "${k}0", by: -5}, {op: add, ns: bank, key: "${k}1", by: 5}]],
+    - {repeat: 2, steps: [{transaction: [[{op: add, ns: bank, key: "${k}0", by: -5}, {op: add, ns: bank, key: "${k}1", by: 5}]],
                            idempotency_key: $k}]}
-    - {threads: 3, steps: [{repeat: 10, steps: [{transfer: [[{op: add, ns: bank, key: $k$n, by: -1},
+    - {threads: 3, steps: [{repeat: 10, steps: [{transaction: [[{op: add, ns: bank, key: $k$n, by: -1},
                                                              {op: add, ns: bank, key: $k, by: 1}]]}]}]}
     - {items: [bank, $k], gives: [[$k, "30"], ["${k}0", "85"], ["${k}1", "95"], ["${k}2", "90"]]}
 
-  transaction and transfer are the same:
+  a repeated transaction takes effect once:
     steps:
     - {transaction: [&move [{op: add, ns: bank, key: "${k}0", by: -5}, {op: add, ns: bank, key: "${k}1", by: 5}]],
        idempotency_key: $k, gives: !each [2, {outcome: applied}]}
-    - {transfer: [*move], idempotency_key: $k}
+    - {transaction: [*move], idempotency_key: $k}
     - {transaction: [[{op: add, ns: bank, key: "${k}1", by: 1}, {op: add, ns: bank, key: "${k}0", by: -1, min: -5}]],
        raises: ConditionFailed, error: {slug: counter-bound, line: 2}}
     - {items: [bank, $k], gives: [["${k}0", "-5"], ["${k}1", "5"]]}
