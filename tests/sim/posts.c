@@ -121,12 +121,12 @@ static enum quo_status submit_copies(struct quo_service *service, const struct q
     for (uint32_t i = 0; i < FOLLOWERS; i++)
         names[i] = quo_slice_of(timelines[i]);
     held->response.record.value = quo_slice(&held->value, held->value != 0);
-    const struct quo_copy_request request = {.post = *post,
-                                             .original =
-                                                 &(struct quo_original){&held->response, held->id},
-                                             .names = names,
-                                             .name_count = FOLLOWERS,
-                                             .consistency = consistency_of(post->ns, COPY)};
+    const struct quo_copy_request request = {
+        .post = *post,
+        .original = &(struct quo_original){&held->response, held->id, client.is_keyed},
+        .names = names,
+        .name_count = FOLLOWERS,
+        .consistency = consistency_of(post->ns, COPY)};
     return quo_service_copy_original(service, &request, on_copied, NULL, &job);
 }
 

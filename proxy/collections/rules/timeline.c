@@ -57,11 +57,10 @@ bool quo_entry_id_equal(const struct quo_entry_id *a, const struct quo_entry_id 
            (!a->is_keyed || quo_opid_equal(&a->opid, &b->opid));
 }
 
-struct quo_version quo_entry_copy_version(struct quo_version id, struct quo_version original)
+struct quo_version quo_entry_copy_version(struct quo_version id)
 {
-    /* Two attempts of one append may expire at different times, so each gets a version of its own.
-     */
-    return (struct quo_version){QUO_MAX(id.hlc, 2) - 1, ~original.node ^ original.hlc};
+    /* Releases have to agree on this, because two copies with one version must be equal. */
+    return (struct quo_version){QUO_MAX(id.hlc, 2) - 1, ~id.node ^ id.hlc};
 }
 
 static size_t begin(struct quo_slice name, uint8_t mark, uint8_t *out)

@@ -31,9 +31,9 @@ size_t quo_entry_id_format(const struct quo_entry_id *id, char out[QUO_ENTRY_ID_
 bool quo_entry_id_parse(struct quo_slice text, struct quo_entry_id *ret);
 bool quo_entry_id_equal(const struct quo_entry_id *a, const struct quo_entry_id *b);
 
-/* [O7] Returns the version for the copies, under the id with version `id`, of an entry that has not
- * changed since it was appended with `original`. It is below any edit or delete of that id. */
-struct quo_version quo_entry_copy_version(struct quo_version id, struct quo_version original);
+/* [O7] Returns the version for the copies of an entry that has not changed since it was appended
+ * with the version `id`. It is below any edit or delete of that entry. */
+struct quo_version quo_entry_copy_version(struct quo_version id);
 
 /* The length of an entry's key after the name, if it is not keyed. */
 #define QUO_ENTRY_TAIL (1u + QUO_VERSION_SIZE)

@@ -32,7 +32,7 @@ TEST(a_page_reads_each_claim_once_and_keeps_to_its_bounds)
         r->sealed = moment_version(5);
     }
     ENDURE("claimed restored plain", 2, PAGE);
-    assert_int_equal(count_lasting(), 5); /* The two sealed leftovers are deleted. */
+    assert_int_equal(count_lasting(), 7); /* The sealed leftovers still stand for their post. */
 }
 
 static void plant_claimed_after_scan(int trip)
@@ -63,7 +63,7 @@ TEST(a_page_does_only_so_much_work)
     assert_int_equal(trial.widest, 2 * QUO_JOB_WINDOW);
 }
 
-TEST(the_id_of_any_attempt_names_the_claimed_entry_unless_it_was_restored)
+TEST(the_id_of_an_attempt_names_the_claimed_entry_unless_it_was_restored)
 {
     plant_attempts();
     ENDURE("claimed", 3, GET, .at = 3, .op = 1);
@@ -71,15 +71,15 @@ TEST(the_id_of_any_attempt_names_the_claimed_entry_unless_it_was_restored)
     assert_int_equal(got.response.receipt.replies, 1);
     ENDURE("absent", 2, GET, .at = 6, .op = 2);
     assert_true(quo_version_is_none(got.response.receipt.version));
-    EXPECT("", 4, DELETE, .at = 6, .op = 2, .level = QUO_LEVEL_ALL);
+    EXPECT("", 3, DELETE, .at = 6, .op = 2, .level = QUO_LEVEL_ALL);
     EXPECT("", 3, DELETE, .at = 2, .op = 1, .level = QUO_LEVEL_EVENTUAL);
     assert_int_equal(w.sent[QUO_MESSAGE_QUERY], 2 * 2);
     EXPECT("claimed plain", 2, PAGE);
-    ENDURE("", 7, DELETE, .at = 5, .op = 1);
-    EXPECT("", 4, DELETE, .at = 4, .op = 1);
+    ENDURE("", 6, DELETE, .at = 5, .op = 1);
+    EXPECT("", 3, DELETE, .at = 4, .op = 1);
     EXPECT("replayed", 1, APPEND, .op = 1);
     EXPECT("absent", 1, DELETE, .at = 10 * NOW);
-    EXPECT("", 3, DELETE, .at = 1, .above = NOW + 2000);
+    EXPECT("", 2, DELETE, .at = 1, .above = NOW + 2000);
     assert_true(got.response.receipt.version.hlc > moment_version(NOW + 2000).hlc);
 }
 

@@ -235,7 +235,6 @@ TEST(a_deleted_entry_does_not_come_back)
     append("a", 7, QUO_LEVEL_STRONG, &a);
     append("b", 0, QUO_LEVEL_STRONG, &again);
     request.id = a.id;
-    request.id.version.hlc += 5; /* any id of the operation will do */
     struct cw_appended ignored = {0};
     struct quo_job *job = NULL;
     assert_int_equal(quo_service_get_or_delete_entry(w.services[1].service, &request, on_response,

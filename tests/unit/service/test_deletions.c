@@ -10,12 +10,12 @@ TEST(a_timeline_is_trimmed_by_count_or_by_age)
     for (int at = 1; at <= 5; at++)
         plant_entry(at, 0, 0, (char[]){(char)('0' + at), 0});
     EXPECT("0", 1, CLEAR, .of = TIMELINE, .keep = 6);
-    EXPECT("1", 3, CLEAR, .of = TIMELINE, .before = 2, .level = QUO_LEVEL_EVENTUAL);
+    EXPECT("1", 2, CLEAR, .of = TIMELINE, .before = 2, .level = QUO_LEVEL_EVENTUAL);
     assert_int_equal(got.response.receipt.level, QUO_LEVEL_QUORUM);
-    assert_true(got.response.receipt.version.hlc > moment_version(NOW).hlc);
+    assert_true(got.response.receipt.version.hlc < moment_version(NOW).hlc);
     assert_int_equal(got.response.receipt.version.node, 0);
-    ENDURE("2", 4, CLEAR, .of = TIMELINE, .keep = 2);
-    assert_int_equal(got.response.receipt.round_trips, 4);
+    ENDURE("2", 3, CLEAR, .of = TIMELINE, .keep = 2);
+    assert_int_equal(got.response.receipt.round_trips, 3);
     EXPECT("5 4", 1, READ, .of = TIMELINE);
     EXPECT("0", 2, CLEAR, .of = TIMELINE, .keep = 2, .level = QUO_LEVEL_STRONG);
     assert_int_equal(got.response.receipt.level, QUO_LEVEL_STRONG);
@@ -30,8 +30,8 @@ TEST(only_the_claim_of_a_deleted_entry_is_closed)
     plant_entry(2, 1, 0, "leftover");
     plant_entry(3, 1, 0, "claimed");
     plant_claim(3, 1);
-    EXPECT("2", 4, CLEAR, .of = TIMELINE, .before = 3);
-    ENDURE("1", 6, CLEAR, .of = TIMELINE);
+    EXPECT("2", 3, CLEAR, .of = TIMELINE, .before = 3);
+    ENDURE("1", 5, CLEAR, .of = TIMELINE);
     assert_int_equal(count_lasting(), 0);
 }
 
@@ -39,10 +39,10 @@ TEST(a_claim_is_simply_deleted_once_the_retention_is_over)
 {
     plant_entry(NOW - RETENTION_MS - 2 * (int)QUO_SKEW_MAX_MS, 1, 0, "old");
     plant_claim(NOW - RETENTION_MS - 2 * (int)QUO_SKEW_MAX_MS, 1);
-    EXPECT("1", 5, CLEAR, .of = TIMELINE);
+    EXPECT("1", 4, CLEAR, .of = TIMELINE);
     assert_int_equal(replica_records(w.replicas), 2);
     plant_entry(-900000, 0, 0, "older");
-    EXPECT("1", 3, CLEAR, .of = TIMELINE);
+    EXPECT("1", 2, CLEAR, .of = TIMELINE);
     assert_true(got.response.receipt.version.hlc >= moment_version(NOW - RETENTION_MS).hlc);
 }
 
@@ -54,7 +54,7 @@ TEST(versions_that_replicas_refuse_as_too_old_are_taken_from_the_clock)
     {
         r->floor = moment_version(100);
     }
-    EXPECT("1", 9, CLEAR, .of = TIMELINE);
+    EXPECT("1", 7, CLEAR, .of = TIMELINE);
     assert_int_equal(count_lasting(), 0);
 }
 
@@ -96,11 +96,11 @@ TEST(deletes_go_in_windows_for_half_of_the_timeout)
     for (int at = 1; at <= 3 * 128 + 1; at++)
         plant_entry(at, 0, 0, "x");
     nodes.trip_ms = 250;
-    EXPECT("128 ...", 3, CLEAR, .of = TIMELINE);
+    EXPECT("128 ...", 2, CLEAR, .of = TIMELINE);
     nodes.trip_ms = 500; /* The first window is always sent. */
-    EXPECT("128 ...", 3, CLEAR, .of = TIMELINE);
+    EXPECT("128 ...", 2, CLEAR, .of = TIMELINE);
     nodes.trip_ms = 10;
-    EXPECT("129", 5, CLEAR, .of = TIMELINE);
+    EXPECT("129", 3, CLEAR, .of = TIMELINE);
 }
 
 TEST(the_search_goes_on_until_it_has_found_something)
@@ -115,7 +115,7 @@ TEST(the_search_goes_on_until_it_has_found_something)
     }
     EXPECT("0 ...", 50, CLEAR, .of = TIMELINE);
     nodes.trip_ms = 1;
-    EXPECT("1 ...", 2 * rounds + 2, CLEAR, .of = TIMELINE);
+    EXPECT("1 ...", 2 * rounds + 1, CLEAR, .of = TIMELINE);
 }
 
 TEST(a_counter_gets_a_mark_for_each_slot_that_has_grown)

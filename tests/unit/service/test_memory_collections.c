@@ -29,11 +29,12 @@ TEST(timelines_do_without_memory)
     ENDURE("new plain", 3, READ, .of = TIMELINE, .limit = 2);
     ENDURE("new plain", 3, MERGE, .limit = 2);
     ENDURE("c", 3, NAMES, .of = TIMELINE);
-    ENDURE("", 4, DELETE, .at = 2, .op = 2, .level = QUO_LEVEL_STRONG);
-    ENDURE("1", 5, CLEAR, .of = TIMELINE, .keep = 1);
+    ENDURE("", 3, DELETE, .at = 2, .op = 2, .level = QUO_LEVEL_STRONG);
+    ENDURE("1", 4, CLEAR, .of = TIMELINE, .keep = 1);
     plant_entry(3, 3, 0, "claimed");
     plant_claim(3, 3);
-    ENDURE("", 7, DELETE, .at = 4, .op = 3, .level = QUO_LEVEL_STRONG);
+    plant_entry(4, 3, 0, "leftover");
+    ENDURE("", 6, DELETE, .at = 4, .op = 3, .level = QUO_LEVEL_STRONG);
 }
 
 TEST(sets_do_without_memory)

@@ -199,7 +199,7 @@ TEST(a_deleted_entry_leaves_no_record_in_the_end)
     world_free(&w);
 }
 
-TEST(a_reader_deletes_the_leftover_but_not_the_entry)
+TEST(a_reader_keeps_the_leftover_while_its_entry_exists)
 {
     begin_world(QUO_MUTANT_NONE);
     collect_deletes(true);
@@ -207,7 +207,7 @@ TEST(a_reader_deletes_the_leftover_but_not_the_entry)
     collect_deletes(true);
     assert_int_equal(count_shown(), 1);
     assert_true(quo_entry_id_equal(&page.entries[0].id, &entry.id));
-    assert_int_equal(replica_records(&w.replicas[0]), 2);
+    assert_int_equal(replica_records(&w.replicas[0]), 3);
     world_free(&w);
 }
 
