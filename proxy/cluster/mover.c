@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "proxy/cluster/rules/closing.h"
 #include "proxy/cluster/rules/partition.h"
 #include "quorate/log.h"
 
@@ -13,6 +14,8 @@
 #define SETTLE_US 2500000u /* The time until all proxies know newly added nodes. */
 /* A node that has never answered this mover counts as silent this soon: it was already down. */
 #define AWAY_US 4000000u
+/* A closing that has written nothing records no time, and keeps its prefix for this long. */
+#define OPENED_US 600000000u
 #define NOBODY "nobody"
 
 static uint64_t monotonic_us(const struct quo_mover *mover)
@@ -235,6 +238,20 @@ static void on_lease_released(void *context, const struct quo_state_answer *answ
 
 /* Without a plan */
 
+/* [C18] */
+static bool forget_old_prefixes(void *context, const struct quo_map *map, struct quo_map *next)
+{
+    struct quo_mover *mover = context;
+
+    if (mover->noted_us == 0 || monotonic_us(mover) - mover->noted_us >= OPENED_US) {
+        mover->noted_us = monotonic_us(mover);
+        mover->settled_epoch = mover->noted_epoch;
+        mover->noted_epoch = quo_closings_find_epoch(&map->closings);
+    }
+    return quo_closings_forget_prefixes(map, mover->settled_epoch,
+                                        quo_service_now_ms(mover->updates->service), next);
+}
+
 static void on_stored_map_checked(void *context, enum quo_update_result result, uint32_t epoch)
 {
     (void)result, (void)epoch;
@@ -278,7 +295,7 @@ void quo_mover_run_if_due(struct quo_mover *mover, uint64_t mono_us)
     } else if (quo_updates_is_map_in_state_store(mover->updates) &&
                mono_us - mover->looked_us >= KEPT_US) {
         mover->looked_us = mono_us;
-        quo_update_begin(mover->updates, quo_update_decide_no_change, on_stored_map_checked, mover);
+        quo_update_begin(mover->updates, forget_old_prefixes, on_stored_map_checked, mover);
     } else {
         pause_mover(mover, IDLE_US);
     }

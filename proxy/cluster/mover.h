@@ -23,8 +23,12 @@ struct quo_mover {
     uint64_t id;  /* A random id, stored with the counter. */
     bool is_busy; /* A request is in progress, and its callback will continue. */
     bool drives;
-    uint64_t next_us;    /* The time of the next action, unless busy. */
-    uint64_t looked_us;  /* When the map was last compared with the stored one. */
+    uint64_t next_us;   /* The time of the next action, unless busy. */
+    uint64_t looked_us; /* When the map was last compared with the stored one. */
+    /* The closings had the epoch `noted_epoch` at `noted_us`, and `settled_epoch` a while before.
+     */
+    uint64_t noted_us;
+    uint32_t noted_epoch, settled_epoch;
     uint64_t began_us;   /* When this mover began to ask the nodes. */
     uint64_t stepped_us; /* When it last published a map. */
     uint64_t count;      /* How often it has raised the counter. */

@@ -1,10 +1,16 @@
 #include "proxy/cluster/rules/closing.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "proxy/cluster/rules/removal.h"
 #include "quorate/testpoints.h"
 
 /* No namespace promises to remember an operation for longer. */
 #define KEPT_MS (UINT64_C(1000) * QUO_RETENTION_MAX_S)
+/* [C18] A prefix that was forgotten is replaced by these bytes and a number. */
+#define ANONYMOUS "ff00ff00ff00ff00"
+#define NO_NAMESPACE UINT32_MAX
 
 static bool is_within(const struct quo_closing *inner, const struct quo_closing *outer)
 {
@@ -23,6 +29,12 @@ static bool has_prefix(const struct quo_closing *closing)
     return closing->prefix[0] != '\0';
 }
 
+static bool has_expired_prefix(const struct quo_closing *closing, uint64_t now_ms)
+{
+    return has_prefix(closing) && !quo_closing_is_closed(closing) &&
+           closing->restored_ms + KEPT_MS < now_ms;
+}
+
 /* Returns the range's own place in the list, or a new one, or NULL if there is no room. Prefixes
  * leave a place for each namespace, so that they cannot stand in the way of a whole restore. */
 static struct quo_closing *find_place(struct quo_map *map, const struct quo_closing *range,
@@ -38,8 +50,7 @@ static struct quo_closing *find_place(struct quo_map *map, const struct quo_clos
         if (is_within(old, range) && is_within(range, old))
             return old;
         claimed += has_prefix(old);
-        if (has_prefix(old) && !quo_closing_is_closed(old) && old->restored_ms + KEPT_MS < now_ms &&
-            (place == NULL || old->epoch < place->epoch))
+        if (has_expired_prefix(old, now_ms) && (place == NULL || old->epoch < place->epoch))
             place = old;
     }
     if (closings->count < QUO_CLOSINGS_MAX && (claimed < QUO_CLOSINGS_MAX || !has_prefix(range)))
@@ -136,6 +147,35 @@ const char *quo_closing_apply_change(const struct quo_closing_change *change, ui
     }
     map->epoch = QUO_MAX(map->epoch, quo_closings_find_epoch(&map->closings));
     return NULL;
+}
+
+bool quo_closings_forget_prefixes(const struct quo_map *map, uint32_t epoch, uint64_t now_ms,
+                                  struct quo_map *next)
+{
+    bool has_changed = false;
+
+    for (uint32_t i = 0; i < map->closings.count; i++) {
+        const struct quo_closing *old = &map->closings.list[i];
+
+        if (!has_expired_prefix(old, now_ms) || old->epoch > epoch ||
+            strncmp(old->prefix, ANONYMOUS, strlen(ANONYMOUS)) == 0)
+            continue;
+        if (!has_changed)
+            quo_map_copy(next, map);
+        has_changed = true;
+        char *prefix = next->closings.list[i].prefix;
+        memset(prefix, 0, sizeof old->prefix);
+        snprintf(prefix, sizeof old->prefix, ANONYMOUS "%08" PRIx32, i);
+    }
+    if (!has_changed)
+        return false;
+    /* [C17] Some closing needs a later epoch. On a real one, it would look like another restore. */
+    const struct quo_closing witness = {
+        .id = UINT64_MAX, .ns = NO_NAMESPACE, .epoch = ++next->epoch, .prefix = ANONYMOUS};
+    struct quo_closing *place = find_place(next, &witness, now_ms);
+    QUO_INVARIANT(place != NULL); /* One has just been found expired. */
+    *place = witness;
+    return true;
 }
 
 bool quo_closing_is_in_force(const struct quo_closing_change *change, const struct quo_map *map,

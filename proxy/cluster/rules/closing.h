@@ -20,6 +20,12 @@ struct quo_closing_change {
 const char *quo_closing_apply_change(const struct quo_closing_change *change, uint64_t now_ms,
                                      struct quo_map *map);
 
+/* [C18] Makes the prefixes anonymous that were opened by the map with this epoch or an earlier one,
+ * and were not restored in the last week. Returns whether there is any. If so, `next` is
+ * a copy of the map with this change and the next epoch. */
+bool quo_closings_forget_prefixes(const struct quo_map *map, uint32_t epoch, uint64_t now_ms,
+                                  struct quo_map *next);
+
 /* [C12] Returns whether nodes that do not know of the change are too few for any quorum of writes,
  * and after a closing also of reads. `informed` has a value for each node of the map. */
 bool quo_closing_is_in_force(const struct quo_closing_change *change, const struct quo_map *map,

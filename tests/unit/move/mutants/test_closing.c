@@ -97,6 +97,36 @@ TEST(a_full_list_gives_up_only_what_nobody_needs)
     assert_true(apply(SECOND, "restore", "", map.epoch));
 }
 
+TEST(a_prefix_is_forgotten_after_a_week_but_its_epoch_and_time_stay)
+{
+    const uint64_t later_ms = NOW_MS + 1 + 1000ull * QUO_RETENTION_MAX_S;
+    char prefix[16];
+
+    for (unsigned count = 1; count < QUO_CLOSINGS_MAX; count += QUO_CLOSINGS_MAX - 3) {
+        begin_map();
+        assert_true(apply(SECOND, "restore", "62", 0));
+        for (unsigned i = 0; i < count; i++) {
+            snprintf(prefix, sizeof prefix, "61%04x", i);
+            assert_true(apply(FIRST, "restore", prefix, 0) && apply(FIRST, "", prefix, 0));
+        }
+        assert_false(quo_closings_forget_prefixes(&map, map.epoch, later_ms - 1, &next));
+        assert_false(quo_closings_forget_prefixes(&map, 3, later_ms, &next));
+        assert_true(quo_closings_forget_prefixes(&map, map.epoch, later_ms, &next));
+        assert_string_equal(next.closings.list[0].prefix, "62");
+        for (uint32_t i = 1; i < next.closings.count; i++) {
+            assert_null(quo_closing_find_fault(&next.closings.list[i]));
+            assert_memory_not_equal(next.closings.list[i].prefix, "61", 2);
+        }
+        assert_int_equal(next.closings.list[count].epoch, map.epoch);
+        assert_int_equal(next.closings.list[count].restored_ms, NOW_MS);
+        /* Every release follows a map whose closings have a later epoch [C17]. */
+        assert_true(next.epoch > map.epoch &&
+                    quo_closings_find_epoch(&next.closings) == next.epoch);
+        quo_map_copy(&map, &next);
+        assert_false(quo_closings_forget_prefixes(&map, map.epoch, 2 * later_ms, &next));
+    }
+}
+
 TEST(a_majority_must_know_whatever_the_strong_quorums_are)
 {
     static const bool two[] = {true, false, true}, one[] = {true, false, false};

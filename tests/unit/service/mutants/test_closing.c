@@ -1,4 +1,5 @@
 /* Writes and transactions that are under way while their keys are closed, restored and opened. */
+#include "proxy/http/common/closed.h"
 #include "tests/unit/service/batch_world.h"
 #include "tests/unit/service/mutants/needed.h"
 
@@ -222,4 +223,54 @@ TEST(a_write_from_before_a_restore_is_not_replayed)
                         doubts_only_earlier_writes_of_restored_keys(false));
     EXPECT_ONLY_WITHOUT(QUO_MUTANT_UNDONE_IS_REPLAYED,
                         doubts_only_earlier_writes_of_restored_keys(true));
+}
+
+static bool may_read_snapshot(const char *key, uint64_t taken_ms)
+{
+    static struct quo_parsed parsed;
+    struct quo_problem problem;
+
+    parsed = (struct quo_parsed){.request = &(struct quo_http_request){},
+                                 .map = &w.map,
+                                 .method = QUO_METHOD_GET,
+                                 .route = QUO_ROUTE_KEY,
+                                 .ns = &w.map.namespaces[0],
+                                 .ask.snapshot.hlc = taken_ms << 16};
+    parsed.key_len = quo_slice_copy(parsed.key, quo_slice_of(key)).len;
+    if (quo_request_check_closed(&parsed, &problem))
+        return true;
+    assert_int_equal(problem.type, QUO_PROBLEM_SNAPSHOT_GONE);
+    return false;
+}
+
+TEST(a_snapshot_from_before_a_restore_is_gone_for_the_restored_keys)
+{
+    init_batch_world(1, 1);
+    close_under(0);
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_SNAPSHOT_OUTLIVES_RESTORE,
+                        !may_read_snapshot("a", w.wall_ms - 1));
+    assert_true(may_read_snapshot("a", w.wall_ms) && may_read_snapshot("b", w.wall_ms - 1));
+    world_free(&w);
+}
+
+TEST(a_refusal_for_a_closing_that_the_map_lacks_counts_against_that_map)
+{
+    struct kept_answer answer;
+
+    init_batch_world(1, 1);
+    const _Atomic uint64_t *refused = &quo_service_stats(w.services[0].service)->map_refused;
+    close_under(FIRST);
+    assert_false(can_write(0, "a"));
+    assert_int_equal(quo_counted(refused), 0);
+    /* The nodes have the closing while they answer, but the proxy never does. */
+    w.map.closings.count = 0;
+    const struct quo_request put = request_of(0, QUO_REQUEST_PUT, "a");
+    world_submit(&w, 0, &put, &answer);
+    for (world_end_turn(&w); w.count > 0; world_end_turn(&w)) {
+        w.map.closings.count = w.frames[0].to != 0;
+        world_deliver(&w, 0);
+    }
+    assert_true(is_refused(&answer));
+    assert_int_equal(quo_counted(refused), 1);
+    world_free(&w);
 }
