@@ -34,6 +34,10 @@ enum quo_status quo_listen_try(const char *host, char *why, size_t why_size);
  * away. */
 void quo_listeners_limit_ahead(const struct quo_listeners *listeners, int bytes);
 
+/* Makes a listening socket ignore further attempts to connect, but finish those that have begun.
+ * Their clients try again, and are refused once it is closed. Threads: any. */
+void quo_listener_ignore_newcomers(int fd);
+
 /* Whether accepting failed with this errno for want of descriptors or memory: the listener then
  * stays readable, and trying again at once only burns time. All other errors are those of one
  * connection that went while it waited. Threads: any. */

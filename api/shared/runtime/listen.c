@@ -1,8 +1,10 @@
 #include "quorate/listen.h"
 
 #include <errno.h>
+#include <linux/filter.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -170,6 +172,21 @@ void quo_listeners_limit_ahead(const struct quo_listeners *listeners, int bytes)
     /* Connections inherit it from the socket that listens. */
     for (uint32_t i = 0; is_allowed && i < listeners->count; i++)
         limit_ahead(listeners->at[i], bytes);
+}
+
+void quo_listener_ignore_newcomers(int fd)
+{
+    enum { TCP_FLAGS_AT = 13 };
+    struct sock_filter drop_syn[] = {
+        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, TCP_FLAGS_AT),
+        BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, TH_SYN, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, 0),
+        BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
+    };
+    const struct sock_fprog program = {QUO_COUNT(drop_syn), drop_syn};
+
+    /* Without the filter, only a connection in the very moment of the close is reset. */
+    (void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
 }
 
 bool quo_accept_exhausted(int error)

@@ -3,6 +3,7 @@
 """The end of a proxy, as its clients, its balancer and whoever stops it see it.
 
 QUORATE_STOPS=50 stops a proxy under load that often; a few times show most faults."""
+import json
 import os
 import random
 import secrets
@@ -42,6 +43,9 @@ class Http1Writer(Writer):
                               .encode())
                     status, _ = read_answer(s)
                 except ConnectionError:
+                    self.unanswered.append(self.key(number))
+                    return
+                if status == 503:  # It came too late.
                     self.unanswered.append(self.key(number))
                     return
                 assert status == 204, status
@@ -154,6 +158,7 @@ class UnderWay(unittest.TestCase):
             read_answer(s)
         proxy.pause()
         proxy.process.terminate()
+        sockets += [connect(proxy.http_port) for _ in range(100)]  # These wait to be accepted.
         for s in sockets:
             s.sendall(LIVE)
         proxy.resume()
@@ -161,6 +166,14 @@ class UnderWay(unittest.TestCase):
             self.assertEqual(read_answer(s)[0], 200)
             s.close()
         self.assertEqual(proxy.process.wait(15 * PATIENCE), 0)
+
+    def test_an_idle_connection_ends_with_the_answer_to_a_request_on_its_way(self):
+        with Cluster(nodes=1) as cluster, connect(cluster.proxies[0].http_port) as s:
+            s.sendall(LIVE)
+            read_answer(s)
+            self.assertEqual(cluster.proxies[0].terminate(), 0)
+            status, body = read_answer(s)
+            self.assertEqual((status, json.loads(body)["outcome"]), (503, "not-applied"))
 
 
 class Announced(unittest.TestCase):
