@@ -258,12 +258,14 @@ static void on_ordered(void *context, const struct quo_atomic_answer *answer)
 {
     struct write *w = context;
     struct quo_response response = *answer->responses[answer->line];
+    const uint64_t placement = quo_service_get_placement(w->call.proxy->service);
 
     if (answer->ending > QUO_ATOMIC_UNDONE)
         response.outcome = QUO_UNKNOWN;
     take_outcome(w, &response, answer->ending <= QUO_ATOMIC_LATE);
     if (answer->ending == QUO_ATOMIC_WRITTEN)
-        shop_session_order(w->shop, first_item(w), answer->responses[w->first_line], value_of(w));
+        shop_session_order(w->shop, first_item(w), answer->responses[w->first_line], value_of(w),
+                           placement);
 }
 
 /* A deletion that fails may have deleted some keys. */

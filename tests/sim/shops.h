@@ -138,8 +138,8 @@ bool shop_reads_go_on(struct sim *sim);
 /* Reads the key in this way, and waits. Returns whether that has succeeded. */
 bool shop_read_now(struct sim *sim, enum sim_feature way, uint32_t shop, uint32_t key);
 /* The key's session has made the atomic batch that wrote this value. */
-void shop_session_order(uint32_t shop, uint32_t key, const struct quo_response *line,
-                        int64_t value);
+void shop_session_order(uint32_t shop, uint32_t key, const struct quo_response *line, int64_t value,
+                        uint64_t placement);
 /* The key's session has made or seen the write with this value. */
 void shop_session_learn(uint32_t shop, uint32_t key, const struct quo_response *response,
                         int64_t value);

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 # labels: integration sanitized
 """`:get` reads many keys or counters as single reads would."""
+import contextlib
 import json
 import unittest
 
-from cluster import ClusterTest, in_threads, wait_until
+from cluster import ClusterTest, Threads, in_threads, wait_until
 
 
 class ManyTest(ClusterTest):
@@ -83,6 +84,20 @@ class Healthy(ManyTest):
         for ns in ("bank", "social"):
             self.client.add(self.prefix + "999", 7, "", ns)
         in_threads(read, 6)
+
+    def test_only_the_names_that_change_are_held(self):
+        def add(_):
+            with contextlib.closing(self.cluster.client()) as client:
+                while not load.stop.is_set():
+                    client.add(self.prefix + "0", 1, "", "bank")
+        position = self.client.request("GET", "/v1/changes/bank?since=now").json["position"]
+        load = Threads(add, 2)
+        with load:
+            for count in 5 * (50, 300):
+                self.values(map(str, range(count)), "timeout=30s", "counters/bank")
+        page = self.client.request("GET", f"/v1/changes/bank?since={position}").json
+        self.assertLessEqual({change["key"] for change in page["changes"]
+                              if change["key"].startswith(self.prefix)}, {self.prefix + "0"})
 
     def test_too_many_bytes_are_refused(self):
         self.client.put(self.prefix + "a", 2**20 * b"v", "timeout=30s")

@@ -2,6 +2,7 @@
  */
 #include "tests/unit/service/fake.h"
 
+#include "proxy/http/common/session.h"
 #include "proxy/service/state.h"
 #include "tests/unit/service/mutants/needed.h"
 
@@ -204,4 +205,49 @@ TEST(a_write_does_not_depend_on_its_home)
     f.transport.events->on_down(f.transport.receiver, HOME);
     assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
     assert_int_equal(a.response.receipt.placement, 0);
+}
+
+/* Returns the watermark that a read in this kind gets from the token, after a trip to its client.
+ */
+static uint64_t low_away_in(enum quo_kind kind, const struct quo_token *token)
+{
+    struct quo_request get = fake_request(&f, QUO_REQUEST_GET, "k", QUO_LEVEL_SESSION);
+    struct quo_namespace ns = *get.ns;
+    struct quo_token_secret secret;
+    struct quo_token back;
+    char text[QUO_TOKEN_TEXT_MAX + 1];
+
+    assert_int_equal(quo_token_secret(quo_slice(NULL, 0), 7, &secret), QUO_OK);
+    assert_int_equal(quo_token_encode(token, &secret, text), QUO_OK);
+    assert_int_equal(quo_token_decode(quo_slice_of(text), &secret, &back), QUO_OK);
+    ns.kind = kind;
+    get.ns = &ns;
+    quo_session_apply_to_request(&back, quo_token_key(ns.id, get.key), &get);
+    assert_int_equal(get.fresh.placement, own_placement());
+    return get.fresh.low_away;
+}
+
+static bool binds_other_kinds_after(struct quo_token token, bool is_merged)
+{
+    struct quo_token other = {0};
+
+    quo_token_cover(is_merged ? &other : &token, SEEN + 1, true, 0);
+    quo_token_merge(&token, &other);
+    return low_away_in(QUO_KIND_CRDT, &token) == SEEN + 1;
+}
+
+TEST(a_transaction_is_away_only_in_kind_cas)
+{
+    const struct quo_response line = {.receipt.version = {SEEN, 1}};
+    struct quo_token token = {0};
+
+    quo_session_record_batch_line(&token, &line, own_placement());
+    assert_int_equal(low_away_in(QUO_KIND_CRDT, &token), 0);
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_TRANSACTION_IS_HOME, low_away_in(QUO_KIND_CAS, &token) == SEEN);
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_AWAY_STAYS_IN_CAS, binds_other_kinds_after(token, false));
+    assert_true(binds_other_kinds_after(token, true));
+    /* A later transaction does not make up for what is away. */
+    quo_token_cover(&token, SEEN + 1, true, 0);
+    quo_session_record_batch_line(&token, &line, own_placement());
+    assert_int_equal(low_away_in(QUO_KIND_CRDT, &token), SEEN + 1);
 }
