@@ -22,7 +22,7 @@ NAMES = ("booking", "account", "amount")
 
 def book(data: Union[str, bytes], **options: Any) -> List[Tuple[str, str, int]]:
     options = {"key_columns": ["account"], "add": ["amount"], "together": "booking", "scale": 2,
-               **options}
+               "side": NO_SIDE, **options}
     table = Table(io.BytesIO(data if isinstance(data, bytes) else data.encode()), "t.csv",
                   Options(**options))
     table.check()
@@ -86,9 +86,6 @@ class Ledgers(unittest.TestCase):
         for row, cause in ("-5;", "'-5' has a sign"), ("5 CR;", "has a sign"), (";", "is empty"):
             with self.refuses(cause):
                 statement("debit;credit", row, **apart)
-        for options in signed, {"add": ["credit"]}:
-            with self.refuses("the column debit seems to have debits", "--subtract"):
-                statement("debit;credit", "5;0", "0;6", **options)
 
     def test_a_column_of_sides(self) -> None:
         self.assertEqual(statement("amount;side", "5;D", "6;c", "7;Fee", "0;", side=SIDE),
@@ -97,48 +94,68 @@ class Ledgers(unittest.TestCase):
             with self.refuses(cause):
                 statement("amount;side", row, side=SIDE)
 
-    def test_debits_without_a_sign_are_noticed_also_in_bookings_of_one_row(self) -> None:
-        for debit, credit in "DC", "DD", "SH", "-+", ("Debit", "Interest"), ("Af", "Bij"):
-            rows = f"5;{debit}", f"6;{credit}"
-            with self.subTest(debit), self.refuses("the column type has", "--side type=D,C"):
-                statement("amount;type", *rows)
-            self.assertEqual(statement("amount;type", *rows, side=NO_SIDE), [500, 600])
-            if debit != credit:
-                self.assertEqual(statement("amount;type", f"-{rows[0]}", rows[1]), [-500, 600])
-        for words in "ABD", "CDE", "S", "-", "C":
-            self.assertEqual(len(statement("amount;size", *(f"1;{one}" for one in words))),
-                             len(words))
+    def test_the_direction_of_amounts_is_proved_or_stated(self) -> None:
+        self.assertEqual(book(ledger(), side=None), BOOKED)
+        for rows in ("5;OUT", "6;IN"), ("5;支出", "-6;支出"), ("-5;", "5;"), ("0;7", "0;8"):
+            with self.subTest(rows), self.refuses(
+                    f"which amounts are debits.*amount . type\n +0 . ada . {rows[0][0]}",
+                    "--side none.*--side type=OUT,IN.*--subtract"):
+                statement("amount;type", *rows, side=None)
+        for text, options in ((ledger() + "3,ada,5\n", {"allows_unbalanced": True}),
+                              (ledger(), {"together": None})):
+            with self.refuses("which amounts are debits"):
+                book(text, side=None, **options)
+        self.assertEqual(statement("debit;credit", "5;", ";6", add=["credit"], subtract=["debit"],
+                                   side=None), [-500, 600])
 
-    def test_a_reversal_does_not_vouch_for_other_signs(self) -> None:
-        for debit, credit in "DC", "DD", "SH", ("Debit", "Credit"):
-            with self.subTest(debit), self.refuses("the column type has", "--side"):
-                statement("amount;type", f"-2;{debit}", f"5;{debit}", f"6;{credit}")
-        with self.refuses("the column debit seems", "--subtract"):
-            statement("debit;credit", ";-2", "5;", add=["credit", "debit"])
-        self.assertTrue(book("booking,account,amount,type\n1,a,5,Debit\n1,b,-5,Credit\n"))
+    def test_one_account_for_the_whole_file(self) -> None:
+        self.assertEqual(book("date,booking,amount\n2027-01-04,T1,-80\n", key_columns=(),
+                              prefix="own/", account="checking"), [("T1", "own/checking", -8000)])
 
-    def test_the_name_of_a_column_shows_debits(self) -> None:
-        for name, word in ("Soll/Haben", "S"), ("D/C", "W"), ("Credit Debit Indicator", "out"):
-            with self.subTest(name), self.refuses(f"the column {name} has", "--side"):
-                statement(f"amount;{name}", f"5;{word}")
-            self.assertEqual(statement(f"amount;{name}", "5;C"), [500])
-        for name in "Debit EUR", "Belastung in CHF":
-            with self.subTest(name), self.refuses(f"the column {name} seems", "--subtract"):
-                statement(f"amount;{name}", "0.00;5", "6;0.00")
-
-    def test_no_key_gets_two_currencies(self) -> None:
-        for name, other in ("unit", "JPY"), ("Currency", "BTC"):
-            rows = f"amount;{name}", "5;EUR", f"6;{other}"
-            with self.refuses(f"ada would get both 'EUR' and '{other}'", "--one-currency"):
+    def test_several_currencies_in_any_column_are_refused(self) -> None:
+        for name, first, other in (("unit", "usd", "jpy"), ("Währung", "GHS", "UGX"),
+                                   ("币种", "¥", "€"), ("coin", "USDT", "EUR"),
+                                   ("Currency", "Euro", "Yen")):
+            rows = f"amount;converted;{name}", f"5;EUR;{first}", "1;EUR;", f"7;EUR;{other}"
+            with self.refuses(f"line 4: the column {name} has .* '{first}' and '{other}'",
+                              "--key-column.*--one-currency"):
                 statement(*rows)
-            self.assertEqual(statement(*rows, has_one_currency=True), [500, 600])
-            self.assertEqual(statement(*rows, key_columns=["account", name]), [500, 600])
-        self.assertEqual(statement("amount;paid in;currency", "5;USD;EUR", "6;JPY;eur"), [500, 600])
-        self.assertTrue(book("booking,account,amount,currency\n1,a,5,EUR\n2,b,5,JPY\n"))
+            self.assertEqual(statement(*rows, has_one_currency=True), [500, 100, 700])
+            self.assertEqual(statement(*rows[:2], rows[3], key_columns=["account", name]),
+                             [500, 700])
+        self.assertEqual(statement("amount;unit;type;payee", "5;EUR;ATM;Bob", "6;eur;POS;Ron"),
+                         [500, 600])
 
-    def test_a_total_is_no_booking(self) -> None:
-        with self.refuses("line 3: Total looks like the sum", "--all-rows"):
-            book("booking,account,amount\n1,ada,5\nTotal,ada,5\n")
+    def test_cells_that_are_not_used_stop_nothing(self) -> None:
+        for more, first, second in (("", "-80.00,", "100.00,"), (",2027", "-80,a", "100,b"),
+                                    (",text", '"-80"\t,"a ""b"" ,c" ', '"100" ,d'),
+                                    (",balance,", "-80.00,EUR,20.00", "100.00,EUR,120.00"),
+                                    (",note,note", "-80,a,b", "100,c,d")):
+            with self.subTest(first):
+                self.assertEqual(book(f"booking,account,amount{more}\n1,a,{first}\n2,a,{second}\n"),
+                                 [("1", "a", -8000), ("2", "a", 10000)])
+        with self.refuses("two columns have the name amount"):
+            statement("amount;amount", "1;2")
+
+    def test_shifted_cells_are_no_amounts(self) -> None:
+        for more, rows, cause in ((",note", "1,a,5,\n2,a,1,234.50,\n", "line 3: it has 5 cells"),
+                                  (",note", "1,a,80,50,\n", "'80,50' may be one amount"),
+                                  (",", "1,a,1,234.50\n", "'1,234.50' may be one amount"),
+                                  ("", "1,a,80,50\n", "line 2: it has 4 cells")):
+            with self.subTest(rows), self.refuses(cause):
+                book(f"booking,account,amount{more}\n{rows}")
+
+    def test_rows_without_an_amount_are_skipped_only_on_request(self) -> None:
+        text = ledger() + "3,ada,\nNew terms from March\n"
+        with self.refuses("line 6: the amount is empty", "--skip-empty-amounts"):
+            book(text)
+        self.assertEqual(book(text, skips_empty_amounts=True), BOOKED)
+
+    def test_a_total_is_no_booking_in_any_language(self) -> None:
+        text = "booking,account,amount\n1,ada,5\n2,ada,-2\nYhteensä,ada,3\n"
+        with self.refuses("line 4: its amount is the sum", "--all-rows"):
+            book(text)
+        self.assertEqual(len(book(text, all_rows=True)), 3)
 
     def test_all_bookings_add_up_to_0_if_any_has_several_rows(self) -> None:
         for more, total in (("3,ada,5\n", "5.00"),
@@ -150,16 +167,15 @@ class Ledgers(unittest.TestCase):
             book("booking,account,amount\n" + 2 * f"3,ada,{2 ** 62}\n", scale=0)
 
     def test_a_cut_file_books_whole_bookings_or_nothing(self) -> None:
-        """Only a cut after the very first row leaves what looks like a file of deposits."""
         for order in itertools.permutations(range(3)):
             whole = ledger(order=order).encode()
-            self.assertEqual(book(whole), BOOKED)
+            self.assertEqual(book(whole, side=None), BOOKED)
             for end in range(len(whole)):
                 try:
-                    booked = book(whole[:end])
+                    booked = book(whole[:end], side=None)
                 except Failure:
                     continue
-                self.assertIn(booked, (BOOKED[:1], BOOKED[:2], BOOKED), whole[:end])
+                self.assertIn(booked, (BOOKED[:2], BOOKED), whole[:end])
 
     def test_a_last_line_break_is_needed_only_if_nothing_else_shows_a_cut(self) -> None:
         for text in ledger()[:-1], 'booking,account,amount\n1,a,"5"', \

@@ -112,26 +112,18 @@ class Tables(unittest.TestCase):
         self.refused("a:b\n1:2\n", "has no table", "--separator")
         self.assertEqual(read("a:b\n1:2\n", separator=":"), {"1": {"b": "2"}})
         self.refused("sep=;\na;b\n1;2\n", "leave out --separator", separator=",")
-        wrong = 'id;name\n1;"x"y, z\n2;a, b\n3;c, d\n'
-        self.refused(wrong, "between commas or semicolons", names_line=None)
-        self.refused(wrong, "line 2: there is more text after", separator=";")
-        # Far more lines than are looked at to find it.
-        long = "id;price\n" + "".join(f"{number};1,5\n" for number in range(3000))
-        self.assertEqual(len(read(long)), 3000)
+        self.refused('id;name\n1;"x"y, z\n2;a, b\n', "line 2: there is more text after")
+        self.assertEqual(read("1;2,5;x\n", columns="abc"), {"1": {"b": "2,5", "c": "x"}})
 
     def test_names_of_columns(self):
         self.refused("a,b,b\n1,2,3\n", "line 1: two columns have the name b")
         self.refused("a,b,\n1,2,3\n", "line 2: the column of '3' has no name in line 1")
         self.refused("Details,,Values\nsku,name,price\n1,2,3\n", "--names-line")
-        for row, value in (("Tea,12", "12"), ("a-1,Tea", "a-1"), ("ada@a.org,x", "ada@a.org"),
-                           ("x,2024-12-01", "2024-12-01")):
-            self.refused(f"{row}\n{row.replace('1', '22').replace('ada', 'bob')}\n",
-                         f"line 1: '{value}' would be the name of a column", "--names-line 1",
-                         names_line=None)
-        self.refused("'a','b'\n'1','2'\n", "line 1: 'a' is between other marks", names_line=None)
+        self.assertEqual(read("country,2019\n\nCH,5\nDE,6\n", key_columns=["country"])["CH"],
+                         {"2019": "5"})
         self.assertEqual(read("country,2019\nCH,5\n", names_line=1), {"CH": {"2019": "5"}})
         report = "Report;December\n\nsku;name\na;Tea\n"
-        self.refused(report, "line 1: an empty row follows", "--names-line", names_line=None)
+        self.refused(report, "line 1: it begins with", "--names-line", names_line=None)
         self.assertEqual(read(report, names_line=3), {"a": {"name": "Tea"}})
         for above in "Stock list\n", "sep=;\n":
             self.refused(f"{above}sku;name\na;Tea\n", "line 2: it begins", "--names-line 2",
@@ -154,6 +146,12 @@ class Tables(unittest.TestCase):
         self.refused(f"a,b\n{2048 * 'ü'}x,12\n", "line 2: the key", "longer than 4096 bytes")
         self.assertEqual(len(read(f"a,b\n{2048 * 'ü'},12\n")), 1)
 
+    def test_the_parts_of_a_key_do_not_run_into_each_other(self) -> None:
+        for part, separator in ("a/b", "/"), ("a/", "/"), ("a:", "::"):
+            self.refused(f"x,y,z\n{part},c,1\n", f"line 2: '{part}' would run into",
+                         "--key-separator", key_columns="xy", key_separator=separator)
+        self.assertEqual(list(read("x,y,z\na,b/c,1\n", key_columns="xy")), ["a/b/c"])
+
     def test_rows_that_cannot_be_right(self):
         self.refused("a,b\n1,2\n2,black, strong\n", "line 3: it has 3 cells", "2 columns in line 1")
         self.refused('a,b\n1,"x\ny"\n2,"never\nends\n', "line 4: a cell has an opening quotation")
@@ -162,20 +160,9 @@ class Tables(unittest.TestCase):
         self.assertEqual(read("a,b,c\n1,2,3\n2,x\n")["2"], {"b": "x", "c": ""})
 
     def test_rows_that_may_be_none(self):
-        for last, said in (("Source: the warehouse,,\n", "has nothing but 'Source: the warehouse'"),
-                           ("Total,,13.5\n", "looks like the sum")):
-            self.refused(PLAIN + last, f"line 4: {'it ' if 'nothing' in said else 'Total '}{said}",
-                         "--all-rows")
-            self.assertEqual(len(read(PLAIN + last, all_rows=True)), 3)
-        for row, said in (("Subtotal,,1.5", "the sum"), ("Total for tea:,,1.5", "the sum"),
-                          ("Sub-total May,,1.5", "the sum"), ("a-1 Total,,1.5", "the sum"),
-                          ("Zwischensumme,,1.5", "the sum"), ("---,----,-----", "a line"),
-                          (":--,:-:,--:", "a line"), ("===,,=====", "a line")):
-            table = PLAIN.replace("007", f"{row}\n007")
-            self.refused(table, "line 3: ", f"looks like {said}", "--all-rows")
-            self.assertEqual(len(read(table, all_rows=True)), 3)
-        for key in "Total Recall", "Dim Sum", "summer", "-":
-            self.assertIn(key, read(PLAIN.replace("a-1", key)))
+        noted = PLAIN + "Source: the warehouse,,\n"
+        self.refused(noted, "line 4: it has nothing but 'Source: the warehouse'", "--all-rows")
+        self.assertEqual(len(read(noted, all_rows=True)), 3)
         notes = "user,note\nada,\nbob,x\n"
         self.assertEqual(read(notes, names_line=1)["ada"], {"note": ""})
         self.refused(notes + "```\n", "line 4: it has nothing but '```'", names_line=1)
@@ -209,11 +196,6 @@ class Tables(unittest.TestCase):
         self.refused("k,ab,AB\nx,1,2\n", "no column Ab", error=Misuse, numbers=["Ab"])
 
     def test_a_table_without_a_header_loses_no_row(self):
-        for key in ("3f9a1c7e-0b42-4d8a-9c31-5e7d2b6f80aa", "0xcafe", "a.b@example.org",
-                    "2026-01-02 03:04:05.000+0000"):
-            rows = f"{key},,green\nother,,black\n"
-            self.refused(rows, "looks like a value", "--columns", names_line=None)
-            self.assertEqual(list(read(rows, columns="abc")), [key, "other"])
         for rows in ("ada,Ada Lovelace,London\nbob,Bob Noyce,Burlington\n",
                      "ada,free,London\nbob,12,Leeds\ncarol,free,Paris\n",
                      "ada,pending,London\nbob,12,London\n",

@@ -5,15 +5,12 @@ Digits are only moved, so nothing is rounded. Whatever has two readings is refus
 import re
 from typing import NamedTuple, Optional
 
+from quorate_command.tables.currencies import CURRENCY
 from quorate_command.tables.faults import Fault, quoted
 from quorate_command.tables.rules import AMOUNT_MAX
 
-# Only known names count as currencies, because other letters may mean "debit" or "millions".
-CURRENCY = (r"[A-Z]{0,2}[$£¥]|[\u0e3f\u20a0-\u20c0\uffe5円元]|(?:kr|Fr|Rs|Rp|руб|грн|лв)\.?|zł|Kč|Ft|"
-            "lei|TL|AED|ARS|AUD|BDT|BGN|BHD|BRL|CAD|CHF|CLP|CNY|COP|CZK|DKK|EGP|EUR|GBP|HKD|HUF|"
-            "IDR|ILS|INR|ISK|JPY|KES|KRW|KWD|KZT|MAD|MXN|MYR|NGN|NOK|NZD|PEN|PHP|PKR|PLN|QAR|RON|"
-            "RSD|RUB|SAR|SEK|SGD|THB|TRY|TWD|UAH|USD|VND|ZAR")
-# An amount is a number with such marks before and after it.
+# An amount is a number with such marks before and after it. Only known currencies count, because
+# other letters may mean "debit" or "millions".
 MARK = re.compile(f"{CURRENCY}|[-+()]|(?i:[CD]R)")
 AMOUNT = re.compile(rf"((?:(?:{MARK.pattern}) *){{0,3}})([.,]?[0-9](?:[0-9.,' ]{{0,99}}[0-9])?)"
                     rf"((?: *(?:{MARK.pattern})){{0,3}})")

@@ -201,11 +201,9 @@ class Export:
         first = largest = None
         for item in self.items():
             if (earlier := numbers.setdefault(key_of(item), item.line)) != item.line:
-                remedy = "name the sort key with a second --key-column" \
-                    if len(self.options.key_columns) == 1 else \
-                    self._keys.advise_on_duplicate(key_of(item).decode(errors="replace"))
                 raise self._wrong(item.line, f"it has the same key as record {earlier}",
-                                  remedy or "remove one of them")
+                                  "name the sort key with a second --key-column"
+                                  if len(self.options.key_columns) == 1 else "remove one of them")
             first, largest = first or item, max(largest or item, item, key=lambda one: one.size)
         if not first or not largest:
             raise Failure(f"{self.where} has no records\n  What to do: export them with "

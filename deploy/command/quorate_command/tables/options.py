@@ -10,7 +10,7 @@ class Side(NamedTuple):
     credits: Sequence[str]
 
 
-NO_SIDE = Side("", (), ())  # The user says that no column marks debits.
+NO_SIDE = Side("", (), ())  # The user says that the amounts have their signs.
 
 
 class Options(NamedTuple):
@@ -28,6 +28,8 @@ class Options(NamedTuple):
     numbers: Sequence[str] = ()
     decimal: Optional[str] = None
     add: Sequence[str] = ()
+    account: Optional[str] = None
+    skips_empty_amounts: bool = False
     subtract: Sequence[str] = ()
     side: Optional[Side] = None
     scale: Optional[int] = None

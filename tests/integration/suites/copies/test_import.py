@@ -51,7 +51,8 @@ def line(op, key, **members):
 
 RECOUNT = ["--allow-recount"]
 GOOD = line("put", "a", value="1")
-BOOK = ["--key-column=account", "--add=amount", "--together=booking", "--allow-unbalanced"]
+BOOK = ["--key-column=account", "--add=amount", "--together=booking", "--allow-unbalanced",
+        "--side=none"]
 
 
 class Import(unittest.TestCase):
@@ -196,9 +197,11 @@ class Import(unittest.TestCase):
                 (b'{"Item":{"a":{"S":"x"},"b":{"N":"-1"}}}', keys, "--key-digits 0", "x/-1"),
                 (b"ada,London\nbob,Paris\n", "", "--columns user,city", "be ada:"),
                 (b'[{"a":"\xe9"}]', "--key-column a", "--encoding cp1252", "be \u00e9:"),
-                (b"a,b,c\nx,5,D\n", "--add b", "--side c=D,C", "add -5 "),
-                (b"a,b,c\nx,5,D\n", "--add b", "--side none", "add 5 "),
-                (b"a,b,c\nx,,5\n", "--add b", "--subtract c", "add -5 "),
+                (b"a,b,c\nx,5,D\n", "--add b --account x", "--side c=D,C", "add -5 "),
+                (b"a,b,c\nx,5,D\n", "--add b --key-column a", "--side none", "add 5 "),
+                (b"a,b,c\nx,,5\n", "--add b --key-column a", "--subtract c", "add -5 "),
+                (b"a,b\nx,\ny,5\n", "--add b --account z --side none", "--skip-empty-amounts",
+                 "no amount: 1 row.\n1 row, of which the first would add 5 to z"),
                 (b"1,a\\\\n\n", "--cassandra --columns a,b", "--backslashes once", "a\\\\")):
             with self.subTest(data):
                 self.assertIn(remedy.split()[0],
@@ -242,8 +245,9 @@ class Import(unittest.TestCase):
 
     def test_amounts_need_markers_and_bookings_have_to_balance(self) -> None:
         books = b"booking,account,amount\nn1,need-a,-7\nn1,need-b,6\n"
-        options = ["--key-column=account", "--add=amount"]
-        for more, status, said in (("--scale=0", 2, "with --together"),
+        options = ["--add=amount"]
+        for more, status, said in (("--side=none", 2, "--account"),
+                                   ("--key-column=account", 2, "with --together"),
                                    ("--together=booking", 2, "--markers"),
                                    ("--markers=needed/", 1, "--allow-unbalanced")):
             options.append(more)
@@ -260,9 +264,9 @@ class Import(unittest.TestCase):
         def balances():
             return [self.client.get(key, namespace="bank").body for key in ("rent", "owner")]
 
-        for is_again in False, True:
-            self.assertIn("\n4 rows, ", told := self.take(books, "bank", options=options))
-            self.assertEqual("not written again: 2 bookings" in told, is_again)
+        for more, status, said in (([], 0, "\n4 rows, "), ([], 3, "cannot be compared: 2 bookings"),
+                                   (["--repetition"], 0, "not written again: 2 bookings")):
+            self.assertIn(said, self.take(books, "bank", status, options=options + more))
             self.assertEqual(balances(), [b"-6", b"7"])
         for data, namespace, said in (
                 (books.replace(b"-7", b"-8"), "bank", "line 2: 1 was written before, with other"),
@@ -279,7 +283,7 @@ class Import(unittest.TestCase):
         self.assertEqual(balances(), [b"-6", b"7"])
 
     def test_markers(self):
-        def book(rows, status=0, markers=("--markers", "paid/")):
+        def book(rows, status=0, markers=("--markers", "paid/", "--repetition")):
             return self.take(f"booking,account,amount\n{rows}".encode(), "bank", status,
                              options=[*BOOK, *markers])
 
@@ -312,12 +316,33 @@ class Import(unittest.TestCase):
         self.assertIn("markers exist: 1 booking.", book("m6,marked-1,-10\nm6,marked-0,10\n"))
         self.assertIn("m6 was written before, with other rows", book("m6,marked-0,11\n", 1))
 
+    def test_next_months_payroll_is_not_taken_for_paid(self) -> None:
+        def book(month: str, names: str, status: int, *more: str, separator: str = ",") -> str:
+            text = "booking,account,amount,text\n" + "".join(
+                f"{name},staff-{name},30,{month}\n" for name in names)
+            return str(self.take(text.replace(",", separator).encode(), "bank", status,
+                                 options=[*BOOK, "--markers=salary/", *more]))
+
+        book("January", "ab", 0)
+        self.assertIn("markers exist: 2 bookings", book("January", "ba", 0, separator=";"))
+        self.assertRegex(book("February", "cab", 1),
+                         "(?s)line 3: a was written before, .* other cells.*Nothing was written")
+        self.assertEqual(self.client.get("staff-c", namespace="bank").status, 404)
+        self.assertIn("markers exist: 2 bookings", book("Jan.", "ab", 0, "--repetition"))
+        # Earlier releases wrote the same value, without the record of the rows.
+        value = self.client.get("salary/a", namespace="bank").body
+        for marker in value, b"paid by an application":
+            self.client.put("salary/a", marker, namespace="bank")
+            self.assertRegex(book("January", "ab", 3), "(?s)a is known, .*compared: 1 booking")
+            book("January", "ab", 0, "--repetition")
+        self.assertEqual(self.client.get("staff-a", namespace="bank").body, b"30")
+
     def test_imports_and_libraries_compare_their_markers(self) -> None:
         def book(status, **amounts):
             rows = "".join(f"{name},both/é 1,{amount - 1}\n{name},both/2,{-amount}\n"
                            f"{name},both/é 1,1\n" for name, amount in amounts.items())
             return self.take(f"booking,account,amount\n{rows}".encode(), "bank", status,
-                             options=[*BOOK, "--markers=both paid/"])
+                             options=[*BOOK, "--markers=both paid/", "--repetition"])
 
         def pay(name, amount, **options):
             return library.transaction([quorate.Line.add("bank", "both/2", -amount),
@@ -347,7 +372,8 @@ class Import(unittest.TestCase):
                 ("1,5", "--scale 2", 1, "--decimal ,"), (5000 * "9", "", 1, "19 digits"),
                 ("1.234,50", "--scale 2 --decimal ,", 0, "add 123450 ")):
             self.assertIn(said, self.take(f"account;amount\ntill;{cell}\n".encode(), "bank", status,
-                                          options=f"--check --add amount {options}".split()))
+                                          options=[*BOOK[:2], "--side=none", "--check",
+                                                   *options.split()]))
 
     def test_plain_documents(self):
         first, second = b'{"count":1,"id":"p1","op":"put"}', b'{ "id": 17.0, "price": 19.90 }'
@@ -378,7 +404,7 @@ class Import(unittest.TestCase):
 
     def test_a_booking_with_other_rows_counts_once(self):
         """This holds with more keys or fewer."""
-        options = [*BOOK, "--allow-recount"]
+        options = [*BOOK, "--allow-recount", "--repetition"]
 
         def book(name, accounts, status=0):
             rows = "".join(f"{name},{name}-{account},5\n" for account in accounts)
@@ -518,8 +544,9 @@ class Import(unittest.TestCase):
                 [b"", *(line("add", key, by=5, min=0) for key in keys)]
             for key in keys[1:4:2]:
                 self.client.put(key, b"closed")
+            table = ["--key-column=k", "--add=v", "--side=none"] * (name == "table")
             said = self.take(b"\n".join([*lines, b""]), status=1, from_pipe=from_pipe,
-                             options=RECOUNT + ["--add=v"] * (name == "table"))
+                             options=RECOUNT + table)
             self.assertIn("Refused lines: 3 (now 1), 5 (now 2)", said)
             for key in keys[1:4:2]:
                 self.client.put(key, b"0")
