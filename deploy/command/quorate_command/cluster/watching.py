@@ -27,8 +27,10 @@ class Watcher:
         self._tags: Dict[str, str] = {}
         with connect(client, args) as connections:
             known = {one["name"]: one for one in list_namespaces(connections)["namespaces"]}
-        # The library lists at level quorum by default, whatever the namespace's own default is.
-        usual = known.get(namespace, {}).get("read") if args.prefix else None
+        # The library's own level shows only final values. The namespace's default takes its place
+        # only in the kinds that never refuse a write after a replica has stored it.
+        own = known.get(namespace, {})
+        usual = own.get("read") if args.prefix and own.get("kind") in ("lww", "crdt") else None
         level = args.level or (usual if usual in ("eventual", "all") and args.r is None else None)
         self._level = ";".join(filter(None, [
             level, None if args.r is None else f"r={args.r}",
@@ -77,8 +79,7 @@ class Watcher:
             except ValueError as too_many:
                 if not has_feed:
                     raise Misuse(f"{too_many}. The feed of changes could follow more, but it is "
-                                 "switched off, unavailable at level all, or missing in an older "
-                                 "release.") from None
+                                 "switched off, or unavailable at this level.") from None
             while has_feed:
                 has_feed = yield from self._follow_feed()
 

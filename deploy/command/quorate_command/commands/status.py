@@ -86,7 +86,7 @@ def run(client: Client, args: argparse.Namespace) -> int:
             plan = client.get(cluster["plan"])
             is_enough = "summary" in plan and "plan_stalled_seconds" not in cluster
             print(printable(plan["summary"]) if is_enough else describe_plan(plan, True))
-        with contextlib.suppress(Failure):  # the proxy may be too old, or no node may answer
+        with contextlib.suppress(Failure):  # It may be that no node answers.
             for one in client.get("/v1/cluster/snapshots?timeout=300ms")["snapshots"]:
                 print(printable(f"snapshot {one['id']} of {one['time']}, kept until "
                                 f"{one['expires']} unless it is used"))
@@ -114,7 +114,6 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
     if zones:
         rows = [[*row[:2], f"zone {printable(node.get('zone', '-'))}", *row[2:]]
                 for row, node in zip(rows, cluster["nodes"])]
-    # An older proxy sends none of the members that may be missing here.
     for proxy in cluster.get("all_proxies", []):
         name, address = printable(proxy["name"]), printable(proxy.get("address", ""))
         rows.append([name if address != name else "proxy", address, *[""] * zones,
