@@ -27,6 +27,7 @@ NAMESPACES = [
     {"id": 4, "name": "cache", "kind": "lww", "value_max": 4 << 20}]
 READ = re.compile(rb'.*"op":"(get|counter|entries|elements)"')
 LONG = b"\x01" * 600000  # too long for a page, and sent without a batch
+FORBIDDEN = b'{"type":"/problems/forbidden","title":"Forbidden","status":403}'
 ODD = ["..", "a/b c%+", "ü\n"]
 
 
@@ -42,7 +43,8 @@ class Relay(http.server.BaseHTTPRequestHandler):
     """Passes requests on to a proxy. The server's `batches` says how many it takes before it
     refuses all. It counts `lines` that write. Its `rewrite` may change each path, and
     `rewrite_body` each body. Its `hold` gets each request, and returns True if that is to get no
-    answer. deliver() passes it on later. Its `date` replaces the proxy's."""
+    answer. deliver() passes it on later. Its `date` replaces the proxy's. It answers paths
+    with its `forbidden` text as if the token lacked the right."""
 
     protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
 
@@ -54,6 +56,13 @@ class Relay(http.server.BaseHTTPRequestHandler):
                    {name: text for name, text in self.headers.items() if name != "Content-Length"})
         if getattr(server, "hold", lambda _: False)(request):
             self.close_connection = True
+            return
+        if getattr(server, "forbidden", " ") in path:
+            self.send_response_only(403)
+            self.send_header("Content-Type", "application/problem+json")
+            self.send_header("Content-Length", str(len(FORBIDDEN)))
+            self.end_headers()
+            self.wfile.write(FORBIDDEN)
             return
         with server.lock:
             if path.split("?")[0] == "/v1/batch":

@@ -60,12 +60,13 @@ def export(client: Client, args: argparse.Namespace, output: Pieces) -> None:
         namespace, = choose(list_namespaces(connections)["namespaces"], [args.namespace],
                             "the cluster")
         progress.begin(args.namespace)
-        with one_moment(connections, [args.namespace], not args.no_snapshot) as snapshot:
+        prefix = os.fsencode(args.prefix or "")
+        with one_moment(connections, [args.namespace], not args.no_snapshot,
+                        prefix=prefix) as snapshot:
             # Printed lines cannot be taken back, so wait for a node as long as allowed.
             if snapshot:
                 connections.snapshot_since = -math.inf
-            reader = Reader(connections, namespace, snapshot.get("id"),
-                            os.fsencode(args.prefix or ""))
+            reader = Reader(connections, namespace, snapshot.get("id"), prefix)
             print_lines(reader, args.unsorted, "ttl" in namespace, progress, output)
     if args.prefix and not progress.lines:
         warn(f"nothing in {args.namespace} begins with {printable(args.prefix)}")

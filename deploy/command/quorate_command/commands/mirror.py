@@ -180,6 +180,8 @@ class Mirror:
         whole = {name: state.whole for name, state in states.items()
                  if state.whole and not state.pending and name not in rounds.troubles}
         evidence = {name: (Finding.WRONG, "") if name not in whole else
+                    (Finding.NOT_CHECKED, "it was read from the copy of another mirror, perhaps in "
+                     "the middle of a round") if whole[name].get("mirrored") else
                     judge_entries([whole[name]])[name] if state.is_known else
                     (Finding.NOT_CHECKED, "release 0.2.0 kept no record of the copy")
                     for name, state in states.items()}

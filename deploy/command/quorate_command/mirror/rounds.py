@@ -198,7 +198,7 @@ class Rounds:
         settle_all(trackers.values(), 0 if self._is_hurried else BRIEF_SECONDS)
         with NewArchive(self.folder.name_round()) as new:
             manifest = copy_all(source, [one for one in wanted if one["name"] in trackers],
-                                trackers, new, progress)
+                                trackers, new, progress, listed=listed)
             # A namespace that is new since the list was read may have the other half of a batch.
             if find_groups(self._choose(list_namespaces(source))) != find_groups(wanted):
                 raise SnapshotLost("a namespace was added or removed meanwhile")

@@ -422,7 +422,7 @@ class Mirrors(ClosingTest):
         self.cluster.quorate("verify", self.folder / "state", *self.to)
         self.assertIn("1 key", self.copy.quorate("backup", self.folder / "saved"))
         self.assertIn("the copy of a mirror", self.copy.quorate(
-            "restore", self.folder / "saved", "--namespace=default", "--merge", status=1))
+            "restore", self.folder / "saved", "--namespace=default", "--merge", "--yes", status=1))
         self.mirror("--finish", "--force")
         self.assertEqual(self.reader.put("k", b"2").status, 204)
 

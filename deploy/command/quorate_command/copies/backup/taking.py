@@ -10,7 +10,7 @@ import urllib.parse
 from typing import Any, Callable, Dict, List, Optional, Set, TypeVar
 
 from quorate_command.cluster.client import Failure, Refused
-from quorate_command.cluster.closing import find_half_restored
+from quorate_command.cluster.closing import find_closed, find_epoch, find_half_restored
 from quorate_command.cluster.connections import Connections, SnapshotLost, read_clock
 from quorate_command.cluster.namespaces import list_namespaces
 from quorate_command.cluster.snapshots import one_moment
@@ -81,18 +81,21 @@ def with_attempts(connections: Connections, attempt: Callable[[Connections], T],
 
 def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
              trackers: Dict[str, Tracker], archive: NewArchive, progress: Progress,
-             is_all: bool = False, has_snapshot: bool = True, drafts: Optional[Drafts] = None) \
-        -> Dict[str, Any]:
+             is_all: bool = False, has_snapshot: bool = True, drafts: Optional[Drafts] = None,
+             listed: Optional[Dict[str, Any]] = None) -> Dict[str, Any]:
     """Copies the namespaces as of one moment, and returns the manifest. `is_all` says that they are
-    meant to be all that the cluster has."""
+    meant to be all that the cluster has. `listed` is the list that they were chosen from, unless
+    the caller itself is what rewrites them."""
     names = [one["name"] for one in namespaces]
     if names:
         connections.yield_to_clients(names[0])
     start = now()
     whole = [one["name"] for one in namespaces if not one.get("missing")]
-    with one_moment(connections, None if is_all and whole == names else whole,
-                    has_snapshot and bool(whole or not names)) as snapshot:
-        check_namespaces(connections, namespaces, is_all)
+    # The snapshot of a mirror's copy may fall into a round, and have only a part of it.
+    mirrored = {one["namespace"] for one in find_closed(listed or {})}
+    with one_moment(connections, whole, has_snapshot and bool(whole or not names),
+                    is_all and whole == names) as snapshot:
+        check_namespaces(connections, namespaces, is_all, listed)
         # The tails are saved first, because nodes may drop old changes during a long copy.
         links = {name: tracker.save(snapshot["id"], archive)
                  for name, tracker in trackers.items() if snapshot}
@@ -108,17 +111,19 @@ def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
                 copy_draft(connections, namespace, snapshot, draft, archive, progress) if draft else
                 copy_namespace(connections, namespace, snapshot if name in whole else {}, changed,
                                archive, progress)
-            ), **links.get(name, {})})
+            ), **links.get(name, {}), **({"mirrored": True} if name in mirrored else {})})
+    steady = [name for name in whole if name not in mirrored]
     return {"id": secrets.token_hex(8), "contains_writes_before": moment(start),
-            "one_moment": bool(snapshot) and whole == names, "ended": moment(now()),
+            "one_moment": bool(snapshot) and steady == names, "ended": moment(now()),
             "namespaces": entries,
-            **({"of_one_moment": whole} if snapshot and whole != names else {})}
+            **({"of_one_moment": steady} if snapshot and steady and steady != names else {})}
 
 
 def check_namespaces(connections: Connections, namespaces: List[Dict[str, Any]],
-                     is_all: bool) -> None:
+                     is_all: bool, earlier: Optional[Dict[str, Any]]) -> None:
     """An atomic batch may have moved something into a namespace that was added since the list was
-    read, so the snapshot is of no use then."""
+    read, so the snapshot is of no use then. Nor is it if one was closed or opened since the
+    `earlier` list, which then does not show what was being rewritten at that moment."""
     before = {one["name"]: one["kind"] for one in namespaces}
     closed = find_half_restored(listed := list_namespaces(connections))
     after = {one["name"]: one["kind"] for one in listed["namespaces"]
@@ -126,6 +131,8 @@ def check_namespaces(connections: Connections, namespaces: List[Dict[str, Any]],
     if before != after:
         raise SnapshotLost("a namespace was added or removed meanwhile" if not closed else
                            f"a restore has closed {', '.join(closed)}")
+    if earlier and find_epoch(listed, before) != find_epoch(earlier, before):
+        raise SnapshotLost("a namespace was closed or opened meanwhile")
 
 
 def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot: Dict[str, Any],

@@ -39,6 +39,12 @@ def judge_left_out(manifest: Document) -> Evidence:
         Finding.INCOMPLETE, "it was left out of the backup, because a restore had closed it"))
 
 
+def describe_mirrored(entries: List[Document]) -> str:
+    names = ", ".join(entry["name"] for entry in entries if entry.get("mirrored"))
+    return names and (f"A mirror was keeping {names} up to date, so the backup may have half of a "
+                      "transaction. Backups of the mirror's first cluster do not.")
+
+
 def describe_lack(entry: Document) -> str:
     if missing := entry.get("missing_partitions"):
         return f"the backup lacks {quantity(len(missing), 'partitions')}, which had no quorum"
