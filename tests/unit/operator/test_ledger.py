@@ -101,6 +101,7 @@ class Ledgers(unittest.TestCase):
                     f"which amounts are debits.*amount . type\n +0 . ada . {rows[0][0]}",
                     "--side none.*--side type=OUT,IN.*--subtract"):
                 statement("amount;type", *rows, side=None)
+        options: Any
         for text, options in ((ledger() + "3,ada,5\n", {"allows_unbalanced": True}),
                               (ledger(), {"together": None})):
             with self.refuses("which amounts are debits"):

@@ -109,7 +109,7 @@ class Backup(BackupTest):
             page = (ROOT / "deploy/docs/backup.md").read_text().split("\n## Copies of a data")[0]
             page = re.sub(r"--before 2\S+", "--before 2999-01-01T00:00Z", page)
             page = page.replace("--replace", "--replace --yes")
-            (self.folder / "day.csv").write_text("booking;account;amount\n1;till;9\n")
+            (self.folder / "day.csv").write_text("booking;account;amount\n1;till;9\n1;a;-9\n")
             page += (ROOT / "deploy/docs/import.md").read_text()
             (self.folder / "deploy").symlink_to(ROOT / "deploy")
             (self.folder / "tuesday").rename(self.folder / "saturday")

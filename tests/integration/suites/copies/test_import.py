@@ -329,9 +329,12 @@ class Import(unittest.TestCase):
                          "(?s)line 3: a was written before, .* other cells.*Nothing was written")
         self.assertEqual(self.client.get("staff-c", namespace="bank").status, 404)
         self.assertIn("markers exist: 2 bookings", book("Jan.", "ab", 0, "--repetition"))
-        # Earlier releases wrote the same value, without the record of the rows.
-        value = self.client.get("salary/a", namespace="bank").body
-        for marker in value, b"paid by an application":
+        # Markers last for good, so the record of the rows must never change between releases.
+        found = self.client.get("salary/a", namespace="bank")
+        rows = hashlib.sha256(b'[[["staff-a",30,null,["a","staff-a","January"]]]]').hexdigest()
+        self.assertEqual(found.headers["Content-Type"], f"text/plain; rows={rows[:32]}")
+        # Earlier releases wrote the same value without it.
+        for marker in found.body, b"paid by an application":
             self.client.put("salary/a", marker, namespace="bank")
             self.assertRegex(book("January", "ab", 3), "(?s)a is known, .*compared: 1 booking")
             book("January", "ab", 0, "--repetition")
