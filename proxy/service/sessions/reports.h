@@ -1,9 +1,9 @@
-/* Drives the proxy's ledger: exchanges reports with the nodes, and applies them to tokens
+/* Drives the proxy's stamper: exchanges reports with the nodes, and applies them to tokens
  * (api/protocol/confirmation.md). */
 #ifndef QUORATE_SERVICE_SESSIONS_REPORTS_H
 #define QUORATE_SERVICE_SESSIONS_REPORTS_H
 
-#include "proxy/session/ledger.h"
+#include "proxy/session/stamper.h"
 #include "quorate/rpc.h"
 
 struct quo_service;
@@ -11,7 +11,7 @@ struct quo_service;
 /* All loops of a proxy share this. Zero-initialise it, and set `set_locked` if they are threads. */
 struct quo_shared_reports {
     void (*set_locked)(bool is_locked);
-    struct quo_ledger ledger;
+    struct quo_stamper stamper;
     uint64_t own_revision; /* The table has had this proxy's last report since this revision. */
     uint64_t exchange_us;  /* From then on, the first loop that looks sends the next messages. */
     /* Since a node last came or went, so many relays have answered, and this one last. The table

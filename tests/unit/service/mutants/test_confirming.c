@@ -309,7 +309,7 @@ TEST(congested_nodes_get_only_a_few_reads_and_no_second_scan)
 
 static void acknowledge_reports(uint64_t node)
 {
-    const struct quo_msg_confirmed message = {.known = reports.ledger.table.revision};
+    const struct quo_msg_confirmed message = {.known = reports.stamper.table.revision};
     uint8_t body[32];
     const struct quo_frame frame = {QUO_MESSAGE_CONFIRMED, 0,
                                     quo_slice(body, quo_msg_confirmed_size(&message))};

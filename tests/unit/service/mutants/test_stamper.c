@@ -1,6 +1,6 @@
 /* Plays proxies, reports and tokens at random, with clocks that jump. Whatever a session has seen
  * must be firm, or on one of its token's holders. */
-#include "proxy/session/ledger.h"
+#include "proxy/session/stamper.h"
 #include "quorate/testpoints.h"
 #include "tests/support/seeds.h"
 #include "tests/support/test.h"
@@ -12,7 +12,7 @@
 static struct world {
     uint64_t rng, firm, seen[SESSIONS], now[PROXIES];
     uint32_t proxies, count, layout[PROXIES];
-    struct quo_ledger ledgers[PROXIES];
+    struct quo_stamper stampers[PROXIES];
     struct quo_token tokens[SESSIONS];
     struct {
         uint32_t proxy, loop;
@@ -29,7 +29,8 @@ static uint32_t draw_below(uint32_t limit)
 static void show_version(uint32_t proxy, uint32_t loop, uint32_t session,
                          struct quo_holders holders)
 {
-    const struct quo_stamp stamp = quo_ledger_stamp(&w.ledgers[proxy], loop, holders, w.now[proxy]);
+    const struct quo_stamp stamp =
+        quo_stamper_stamp(&w.stampers[proxy], loop, holders, w.now[proxy]);
     const struct quo_token before = w.tokens[session];
 
     w.versions[w.count].proxy = proxy;
@@ -43,11 +44,11 @@ static void show_version(uint32_t proxy, uint32_t loop, uint32_t session,
 
 static void confirm_versions(uint32_t proxy, uint32_t loop, uint32_t percent)
 {
-    w.ledgers[proxy].loops[loop].oldest = 0;
+    w.stampers[proxy].loops[loop].oldest = 0;
     for (uint32_t i = 0; i < w.count; i++) {
         w.firm |= (uint64_t)(draw_below(100) < percent) << i;
         if ((w.firm >> i & 1) == 0 && w.versions[i].proxy == proxy && w.versions[i].loop == loop)
-            quo_unconfirmed_add(&w.ledgers[proxy].loops[loop], w.versions[i].open);
+            quo_unconfirmed_add(&w.stampers[proxy].loops[loop], w.versions[i].open);
     }
 }
 
@@ -59,7 +60,7 @@ static void send_token(uint32_t proxy, struct quo_token *token)
     quo_token_stamp(token, w.now[proxy] * QUO_STAMP_MS);
     assert_int_equal(quo_token_encode(token, &secret, text), QUO_OK);
     assert_int_equal(quo_token_decode(quo_slice_of(text), &secret, token), QUO_OK);
-    quo_ledger_relieve(&w.ledgers[proxy], token, w.layout[proxy], 0, w.now[proxy]);
+    quo_stamper_relieve(&w.stampers[proxy], token, w.layout[proxy], 0, w.now[proxy]);
 }
 
 static void take_step(void)
@@ -74,11 +75,11 @@ static void take_step(void)
     } else if (draw < 25) {
         confirm_versions(proxy, draw_below(2), 30);
     } else if (draw < 45) {
-        quo_ledger_report(&w.ledgers[proxy], (struct quo_holders){w.layout[proxy], draw_below(8)},
-                          w.now[proxy]);
+        quo_stamper_report(&w.stampers[proxy], (struct quo_holders){w.layout[proxy], draw_below(8)},
+                           w.now[proxy]);
     } else if (draw < 65) {
-        quo_confirmed_add_encoded(&w.ledgers[draw_below(w.proxies)].table,
-                                  quo_confirmed_encode(&w.ledgers[proxy].table, 0, bytes));
+        quo_confirmed_add_encoded(&w.stampers[draw_below(w.proxies)].table,
+                                  quo_confirmed_encode(&w.stampers[proxy].table, 0, bytes));
     } else if (draw < 70) {
         quo_token_merge(&w.tokens[session], &w.tokens[other]);
         w.seen[session] |= w.seen[other];
@@ -106,7 +107,8 @@ static void begin_world(uint64_t seed)
 {
     w = (struct world){.rng = seed, .proxies = 1 + (uint32_t)(seed % PROXIES)};
     for (uint32_t i = 0; i < PROXIES; i++) {
-        w.ledgers[i].next.proxy = QUO_STAMP_PROXY_MAX ^ UINT64_C(1) << (QUO_STAMP_BITS - 1 - 4 * i);
+        w.stampers[i].next.proxy = QUO_STAMP_PROXY_MAX ^ UINT64_C(1)
+                                                             << (QUO_STAMP_BITS - 1 - 4 * i);
         w.now[i] = UINT64_C(180000000000);
         w.layout[i] = 1;
     }
@@ -149,7 +151,7 @@ static uint64_t holders_of_busy_session(void)
     show_version(0, 0, 0, (struct quo_holders){1, 1});
     confirm_versions(0, 0, 100);
     show_version(0, 0, 0, (struct quo_holders){1, 2});
-    quo_ledger_report(&w.ledgers[0], (struct quo_holders){1, 1}, w.now[0]++);
+    quo_stamper_report(&w.stampers[0], (struct quo_holders){1, 1}, w.now[0]++);
     show_version(0, 0, 0, (struct quo_holders){1, 4});
     send_token(0, &w.tokens[0]);
     return w.tokens[0].holders.nodes;
@@ -172,7 +174,7 @@ static bool is_firm_by_reports(uint32_t proxies)
         show_version(i, 0, 0, (struct quo_holders){1, 1});
     for (uint32_t i = 0; i < proxies; i++) {
         confirm_versions(i, 0, 100);
-        quo_ledger_report(&w.ledgers[i], (struct quo_holders){1, 0}, w.now[i]);
+        quo_stamper_report(&w.stampers[i], (struct quo_holders){1, 0}, w.now[i]);
         send_token(i, &w.tokens[0]);
     }
     return !quo_token_is_weak(&w.tokens[0]);
@@ -182,9 +184,9 @@ TEST(beyond_five_proxies_a_token_waits_until_all_replicas_are_equal)
 {
     assert_true(is_firm_by_reports(5));
     assert_false(is_firm_by_reports(6));
-    quo_ledger_relieve(&w.ledgers[0], &w.tokens[0], 1, w.now[0] - 1, w.now[0]);
+    quo_stamper_relieve(&w.stampers[0], &w.tokens[0], 1, w.now[0] - 1, w.now[0]);
     assert_true(quo_token_is_weak(&w.tokens[0]));
-    quo_ledger_relieve(&w.ledgers[0], &w.tokens[0], 1, w.now[0], w.now[0]);
+    quo_stamper_relieve(&w.stampers[0], &w.tokens[0], 1, w.now[0], w.now[0]);
     assert_false(quo_token_is_weak(&w.tokens[0]));
 }
 

@@ -1,8 +1,8 @@
-/* The ledger issues a proxy's stamps, makes its reports, and applies the reports of all proxies to
+/* The stamper issues a proxy's stamps, makes its reports, and applies the reports of all proxies to
  * tokens (api/protocol/confirmation.md). All loops of a proxy share one, so that a token needs only
  * one stamp for them. It is pure, and its times are in the unit of stamps. */
-#ifndef QUORATE_SESSION_LEDGER_H
-#define QUORATE_SESSION_LEDGER_H
+#ifndef QUORATE_SESSION_STAMPER_H
+#define QUORATE_SESSION_STAMPER_H
 
 #include "proxy/session/token.h"
 
@@ -13,7 +13,7 @@ struct quo_unconfirmed {
 };
 
 /* Zero-initialise it, and set `next.proxy` before the first stamp. */
-struct quo_ledger {
+struct quo_stamper {
     struct quo_stamp next; /* No stamp will be below this one. */
     uint64_t last;         /* This was the last stamp. */
     struct quo_unconfirmed loops[QUO_LOOPS_MAX];
@@ -25,16 +25,16 @@ struct quo_ledger {
 void quo_unconfirmed_add(struct quo_unconfirmed *all, struct quo_unconfirmed one);
 
 /* Stamps a weak version, which stays unconfirmed until the loop rewrites its place in `loops`. */
-struct quo_stamp quo_ledger_stamp(struct quo_ledger *ledger, uint32_t loop,
-                                  struct quo_holders holders, uint64_t now);
+struct quo_stamp quo_stamper_stamp(struct quo_stamper *stamper, uint32_t loop,
+                                   struct quo_holders holders, uint64_t now);
 /* Returns whether this proxy has stamps that its last report does not call firm. */
-bool quo_ledger_owes_report(const struct quo_ledger *ledger);
+bool quo_stamper_owes_report(const struct quo_stamper *stamper);
 /* Adds a new report of this proxy to the table. It spares as many of the nodes `down` as it can. */
-void quo_ledger_report(struct quo_ledger *ledger, struct quo_holders down, uint64_t now);
+void quo_stamper_report(struct quo_stamper *stamper, struct quo_holders down, uint64_t now);
 /* Takes from a weak token the stamps and holders that it no longer needs. All replicas have what
  * was stamped up to `equal`. Returns whether it has stamps left, and reports on all are due soon.
  */
-bool quo_ledger_relieve(const struct quo_ledger *ledger, struct quo_token *token, uint32_t layout,
-                        uint64_t equal, uint64_t now);
+bool quo_stamper_relieve(const struct quo_stamper *stamper, struct quo_token *token,
+                         uint32_t layout, uint64_t equal, uint64_t now);
 
 #endif

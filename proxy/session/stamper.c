@@ -1,4 +1,4 @@
-#include "proxy/session/ledger.h"
+#include "proxy/session/stamper.h"
 
 #include "quorate/testpoints.h"
 
@@ -23,49 +23,49 @@ static uint64_t nodes_under(uint32_t layout, struct quo_holders holders)
 }
 
 /* Before a spared node becomes a holder again, the stamps skip all that the reports speak of. */
-static void advance_stamps(struct quo_ledger *ledger, struct quo_holders holders, uint64_t now)
+static void advance_stamps(struct quo_stamper *stamper, struct quo_holders holders, uint64_t now)
 {
-    ledger->next.at = QUO_MAX(ledger->next.at, now);
-    if ((nodes_under(ledger->spared.layout, holders) & ledger->spared.nodes) == 0 ||
+    stamper->next.at = QUO_MAX(stamper->next.at, now);
+    if ((nodes_under(stamper->spared.layout, holders) & stamper->spared.nodes) == 0 ||
         QUO_MUTANT(SPARED_NODE_HOLDS))
         return;
-    ledger->next.at = QUO_MAX(ledger->next.at, ledger->spared_upto + 1);
-    ledger->spared.nodes = 0;
+    stamper->next.at = QUO_MAX(stamper->next.at, stamper->spared_upto + 1);
+    stamper->spared.nodes = 0;
 }
 
-struct quo_stamp quo_ledger_stamp(struct quo_ledger *ledger, uint32_t loop,
-                                  struct quo_holders holders, uint64_t now)
+struct quo_stamp quo_stamper_stamp(struct quo_stamper *stamper, uint32_t loop,
+                                   struct quo_holders holders, uint64_t now)
 {
-    advance_stamps(ledger, holders, now);
-    ledger->last = ledger->next.at;
-    quo_unconfirmed_add(&ledger->loops[loop], (struct quo_unconfirmed){ledger->last, holders});
-    return ledger->next;
+    advance_stamps(stamper, holders, now);
+    stamper->last = stamper->next.at;
+    quo_unconfirmed_add(&stamper->loops[loop], (struct quo_unconfirmed){stamper->last, holders});
+    return stamper->next;
 }
 
-bool quo_ledger_owes_report(const struct quo_ledger *ledger)
+bool quo_stamper_owes_report(const struct quo_stamper *stamper)
 {
-    return quo_confirmed_find(&ledger->table, ledger->next.proxy).firm_upto < ledger->last;
+    return quo_confirmed_find(&stamper->table, stamper->next.proxy).firm_upto < stamper->last;
 }
 
-void quo_ledger_report(struct quo_ledger *ledger, struct quo_holders down, uint64_t now)
+void quo_stamper_report(struct quo_stamper *stamper, struct quo_holders down, uint64_t now)
 {
     /* Under a new layout, the bits of the nodes that were spared mean other nodes. */
-    advance_stamps(ledger, (struct quo_holders){down.layout, 0}, now);
-    struct quo_unconfirmed open = {ledger->next.at + 1, {down.layout, 0}};
+    advance_stamps(stamper, (struct quo_holders){down.layout, 0}, now);
+    struct quo_unconfirmed open = {stamper->next.at + 1, {down.layout, 0}};
     for (uint32_t i = 0; i < (QUO_MUTANT(REPORT_OF_ONE_LOOP) ? 1 : QUO_LOOPS_MAX); i++)
-        quo_unconfirmed_add(&open, ledger->loops[i]);
+        quo_unconfirmed_add(&open, stamper->loops[i]);
     if (!QUO_MUTANT(OPEN_HOLDER_SPARED))
         down.nodes &= ~nodes_under(down.layout, open.holders);
-    ledger->spared = (struct quo_holders){down.layout, ledger->spared.nodes | down.nodes};
+    stamper->spared = (struct quo_holders){down.layout, stamper->spared.nodes | down.nodes};
     if (down.nodes != 0)
-        ledger->spared_upto = QUO_MAX(ledger->spared_upto, now + SPARE_AHEAD);
-    quo_confirmed_add(&ledger->table, (struct quo_confirmed){ledger->next, open.oldest - 1, down,
-                                                             ledger->spared_upto});
-    ledger->next.at += !QUO_MUTANT(REPORTED_STAMP_REUSED);
+        stamper->spared_upto = QUO_MAX(stamper->spared_upto, now + SPARE_AHEAD);
+    quo_confirmed_add(&stamper->table, (struct quo_confirmed){stamper->next, open.oldest - 1, down,
+                                                              stamper->spared_upto});
+    stamper->next.at += !QUO_MUTANT(REPORTED_STAMP_REUSED);
 }
 
-bool quo_ledger_relieve(const struct quo_ledger *ledger, struct quo_token *token, uint32_t layout,
-                        uint64_t equal, uint64_t now)
+bool quo_stamper_relieve(const struct quo_stamper *stamper, struct quo_token *token,
+                         uint32_t layout, uint64_t equal, uint64_t now)
 {
     const uint8_t count = token->stamp_count;
     uint64_t spared = ALL_NODES;
@@ -76,7 +76,7 @@ bool quo_ledger_relieve(const struct quo_ledger *ledger, struct quo_token *token
     token->stamp_count = 0;
     for (uint8_t i = 0; i < count; i++) {
         const struct quo_stamp stamp = token->stamps[i];
-        const struct quo_confirmed report = quo_confirmed_find(&ledger->table, stamp.proxy);
+        const struct quo_confirmed report = quo_confirmed_find(&stamper->table, stamp.proxy);
 
         if (stamp.at <= QUO_MAX(report.firm_upto, equal))
             continue;
