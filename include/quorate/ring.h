@@ -74,9 +74,10 @@ enum quo_change_code {
     QUO_CHANGE_RING_FULL = 65,    /* too many operations with a key in the retention time */
     QUO_CHANGE_HISTORY_LOST = 66, /* whether the key was used before cannot be told any more */
     QUO_CHANGE_NO_MEMORY = 67,
-    QUO_CHANGE_CUT_OFF = 68, /* a write of several keys has to set its intents again */
-    QUO_CHANGE_HELD = 69,    /* The key is held or busy, and this intent must not wait for it. */
-    QUO_CHANGE_IS_NEW = 70,  /* A write that `only_replays` was not decided before. */
+    QUO_CHANGE_CUT_OFF = 68,  /* a write of several keys has to set its intents again */
+    QUO_CHANGE_HELD = 69,     /* The key is held or busy, and this intent must not wait for it. */
+    QUO_CHANGE_IS_NEW = 70,   /* A write that `only_replays` was not decided before. */
+    QUO_CHANGE_ID_TAKEN = 71, /* The id belongs to a payment with other amounts or texts. */
 };
 
 /* The writes of a bundle share a ballot. Each has a version of its own just below it, which is as

@@ -23,6 +23,13 @@ void quo_moment_format_rfc3339(uint64_t ms, char out[QUO_MOMENT_SIZE + 1])
              (unsigned)(ms % 1000));
 }
 
+void quo_moment_format_exactly(uint64_t us, char out[QUO_EXACT_MOMENT_SIZE + 1])
+{
+    format_seconds((time_t)(QUO_MIN(us / 1000, QUO_MOMENT_MAX_MS) / 1000), out);
+    snprintf(out + SECONDS_SIZE, QUO_EXACT_MOMENT_SIZE + 1 - SECONDS_SIZE, ".%06uZ",
+             (unsigned)(us % 1000000));
+}
+
 /* Returns the seconds since 1970, or a negative number. The library also takes missing zeros and
  * the 31st of February, so a text is valid only if its time is written the same way again. */
 static int64_t parse_seconds(const char *text)
@@ -37,17 +44,17 @@ static int64_t parse_seconds(const char *text)
     return strcmp(text, again) == 0 && strlen(text) == SECONDS_SIZE ? seconds : -1;
 }
 
-/* Parses a fraction of a second, cut to milliseconds. Returns its length, or 0 if there is none. */
-static size_t parse_second_fraction(struct quo_slice text, uint32_t *ret_ms)
+/* Parses a fraction of a second, cut to microseconds. Returns its length, or 0 if there is none. */
+static size_t parse_second_fraction(struct quo_slice text, uint32_t *ret_us)
 {
     size_t len = 1;
 
-    *ret_ms = 0;
+    *ret_us = 0;
     if (text.len == 0 || text.data[0] != '.')
         return 0;
-    for (uint32_t scale = 100; len < text.len && text.data[len] >= '0' && text.data[len] <= '9';
+    for (uint32_t scale = 100000; len < text.len && text.data[len] >= '0' && text.data[len] <= '9';
          len++, scale /= 10)
-        *ret_ms += scale * (uint32_t)(text.data[len] - '0');
+        *ret_us += scale * (uint32_t)(text.data[len] - '0');
     return len > 1 ? len : 0;
 }
 
@@ -67,21 +74,49 @@ static bool parse_utc_offset(struct quo_slice text, int64_t *ret_seconds)
     return seconds >= 0;
 }
 
-bool quo_moment_parse_rfc3339(struct quo_slice text, uint64_t *ret_ms)
+static bool parse_moment(struct quo_slice text, struct quo_moment *ret)
 {
     char head[SECONDS_SIZE + 1] = {0};
-    uint32_t fraction_ms;
+    uint32_t fraction_us;
     int64_t ahead;
 
     if (text.len < SECONDS_SIZE)
         return false;
     memcpy(head, text.data, SECONDS_SIZE);
     const struct quo_slice rest = quo_slice(text.data + SECONDS_SIZE, text.len - SECONDS_SIZE);
-    const size_t fraction = parse_second_fraction(rest, &fraction_ms);
+    const size_t fraction = parse_second_fraction(rest, &fraction_us);
     const int64_t seconds = parse_seconds(head);
     if (!parse_utc_offset(quo_slice(rest.data + fraction, rest.len - fraction), &ahead) ||
         seconds < 0 || seconds < ahead)
         return false;
-    *ret_ms = (uint64_t)(seconds - ahead) * 1000 + fraction_ms;
+    *ret = (struct quo_moment){(uint64_t)(seconds - ahead) * 1000000 + fraction_us,
+                               fraction >= strlen(".000000")};
+    return true;
+}
+
+bool quo_moment_parse_rfc3339(struct quo_slice text, uint64_t *ret_ms)
+{
+    struct quo_moment moment;
+
+    if (!parse_moment(text, &moment))
+        return false;
+    *ret_ms = moment.us / 1000;
+    return true;
+}
+
+bool quo_moment_parse_beginning(struct quo_slice text, struct quo_moment *ret)
+{
+    char whole[] = "1970-01-01T00:00:00.000000Z";
+
+    if (parse_moment(text, ret))
+        return true;
+    /* Only the fraction may be cut in the middle. */
+    if (text.len >= QUO_EXACT_MOMENT_SIZE || text.len == SECONDS_SIZE + 1 ||
+        (text.len < SECONDS_SIZE && strchr("-T:", whole[text.len]) == NULL))
+        return false;
+    quo_slice_copy(whole, text);
+    if (!parse_moment(quo_slice(whole, QUO_EXACT_MOMENT_SIZE), ret))
+        return false;
+    ret->is_exact = false;
     return true;
 }

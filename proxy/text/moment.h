@@ -17,4 +17,16 @@ void quo_moment_format_rfc3339(uint64_t ms, char out[QUO_MOMENT_SIZE + 1]);
  * 30th of February, and for times before 1970. */
 bool quo_moment_parse_rfc3339(struct quo_slice text, uint64_t *ret_ms);
 
+/* Writes a time with six decimals, and a NUL. */
+#define QUO_EXACT_MOMENT_SIZE 27u
+void quo_moment_format_exactly(uint64_t us, char out[QUO_EXACT_MOMENT_SIZE + 1]);
+
+struct quo_moment {
+    uint64_t us;
+    bool is_exact; /* It has a zone and six decimals or more, so it is not the start of a period. */
+};
+
+/* Parses a timestamp as above, or the beginning of one in UTC, such as 2027 or 2027-01-08T09. */
+bool quo_moment_parse_beginning(struct quo_slice text, struct quo_moment *ret);
+
 #endif

@@ -58,7 +58,7 @@ PURE = {"quo_base", "quo_records", "quo_map", "quo_rpc", "quo_access", "quo_sess
         "quo_catch_up"}
 # Folders that decide as those do, but over documents: memory and the parser, still no port.
 THINKERS = {"quo_text", "quo_change"}
-DRIVERS = {"quo_service", "quo_collections", "quo_listing", "quo_deletion",
+DRIVERS = {"quo_service", "quo_collections", "quo_listing", "quo_deletion", "quo_ledgers",
            "quo_change_feed", "quo_server", "quo_background"}
 PURE_SYSTEM = {"inttypes.h", "limits.h", "stdarg.h", "stdatomic.h", "stdckdint.h", "stddef.h",
                "stdint.h", "stdio.h", "string.h", "xxhash.h"}

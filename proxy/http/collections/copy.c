@@ -22,7 +22,7 @@ struct pending_copy {
 
 static bool parse_copy(struct quo_parsed *ret, struct quo_problem *problem)
 {
-    const unsigned allowed =
+    const uint64_t allowed =
         (QUO_PARAMETERS_OF_ASK & ~(QUO_PARAMETER_BIT(TTL) | QUO_PARAMETER_BIT(EXPIRES))) |
         QUO_PARAMETER_BIT(NOT_AFTER);
     struct quo_query_string query;

@@ -64,7 +64,7 @@ bool quo_collection_parse_paging(const struct quo_query_string *query, struct qu
                                   "a cursor from a page of this set was expected", problem);
 }
 
-static unsigned allowed_parameters(enum quo_route route)
+static uint64_t allowed_parameters(enum quo_route route)
 {
     const unsigned of_all =
         QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT);
@@ -137,7 +137,7 @@ bool quo_collection_set_write_consistency(struct quo_parsed *ret, struct quo_pro
 static bool parse_write_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
-    const unsigned id = ret->route == QUO_ROUTE_TIMELINE ? QUO_PARAMETER_BIT(ID) : 0;
+    const uint64_t id = ret->route == QUO_ROUTE_TIMELINE ? QUO_PARAMETER_BIT(ID) : 0;
 
     if (!quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD | id,
                          &query, problem) ||

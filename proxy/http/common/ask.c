@@ -190,7 +190,7 @@ static bool parse_query_option(enum quo_parameter parameter, const struct quo_qu
 bool quo_ask_parse_consistency_query(const struct quo_query_string *query, struct quo_ask *ret,
                                      struct quo_problem *problem)
 {
-    unsigned rest = query->given & (QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD);
+    uint64_t rest = query->given & (QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD);
     struct quo_ask ask = QUO_ASK_NOTHING;
 
     for (int i = 0; rest != 0; i++, rest >>= 1) {
@@ -219,10 +219,10 @@ bool quo_ask_parse_long_poll_wait(const struct quo_query_string *query, uint32_t
     return true;
 }
 
-static bool parse_header_option(const struct quo_sf_parameter *member, unsigned *seen,
+static bool parse_header_option(const struct quo_sf_parameter *member, uint64_t *seen,
                                 struct quo_ask *ask, struct quo_problem *problem)
 {
-    const unsigned others =
+    const uint64_t others =
         QUO_PARAMETER_BIT(LEVEL) | QUO_PARAMETER_BIT(TTL) | QUO_PARAMETER_BIT(EXPIRES);
     const bool is_number = member->value.type == QUO_SF_INTEGER && member->value.integer >= 0;
     enum quo_parameter parameter;
@@ -235,10 +235,10 @@ static bool parse_header_option(const struct quo_sf_parameter *member, unsigned 
                         "sloppy, else, "
                         "within.",
                         quoted);
-    if (*seen & 1u << parameter)
+    if (*seen & UINT64_C(1) << parameter)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
                         "The parameter %s of Consistency is given twice.", quoted);
-    *seen |= 1u << parameter;
+    *seen |= UINT64_C(1) << parameter;
     if (parameter == QUO_PARAMETER_ELSE && member->value.type == QUO_SF_TOKEN)
         return parse_consistency_level(member->value.text, &ask->fallback, problem);
     if (parameter == QUO_PARAMETER_ELSE)
@@ -262,7 +262,7 @@ static bool parse_header_option(const struct quo_sf_parameter *member, unsigned 
 }
 
 /* Sets a bit in *ret_given for each parameter that the header has, and for its level. */
-static bool parse_header(struct quo_slice field, struct quo_ask *ask, unsigned *ret_given,
+static bool parse_header(struct quo_slice field, struct quo_ask *ask, uint64_t *ret_given,
                          struct quo_problem *problem)
 {
     struct quo_sf_item item;
@@ -286,7 +286,7 @@ static bool parse_header(struct quo_slice field, struct quo_ask *ask, unsigned *
 }
 
 /* Returns one of the `given` parameters on which the two differ, or NULL. */
-static const char *find_conflict(const struct quo_ask *a, const struct quo_ask *b, unsigned given)
+static const char *find_conflict(const struct quo_ask *a, const struct quo_ask *b, uint64_t given)
 {
     const bool differs[QUO_PARAMETER_COUNT] = {
         [QUO_PARAMETER_LEVEL] = a->level != b->level,
@@ -307,11 +307,11 @@ static const char *find_conflict(const struct quo_ask *a, const struct quo_ask *
     return NULL;
 }
 
-bool quo_ask_add_consistency_header(struct quo_slice field, unsigned in_query, struct quo_ask *ask,
+bool quo_ask_add_consistency_header(struct quo_slice field, uint64_t in_query, struct quo_ask *ask,
                                     struct quo_problem *problem)
 {
     struct quo_ask both = *ask;
-    unsigned in_header;
+    uint64_t in_header;
 
     if (!parse_header(field, &both, &in_header, problem))
         return false;

@@ -28,7 +28,7 @@ bool quo_ask_parse_long_poll_wait(const struct quo_query_string *query, uint32_t
 /* Adds what a Consistency header says to *ask, which holds the query's parameters; `in_query` has a
  * bit for each of those. The header is a level, parameters, or both. Returns false, *ask untouched,
  * with a BAD_HEADER or BAD_CONSISTENCY problem, also if the two contradict each other. */
-bool quo_ask_add_consistency_header(struct quo_slice field, unsigned in_query, struct quo_ask *ask,
+bool quo_ask_add_consistency_header(struct quo_slice field, uint64_t in_query, struct quo_ask *ask,
                                     struct quo_problem *problem);
 
 /* The value for a request that gives none of these parameters. */

@@ -1,5 +1,4 @@
 /* Inlined so that this object needs no symbol of a library. */
-/* Inlined so that this object needs no symbol of a library. */
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -32,7 +31,8 @@ static bool too_long(size_t len, struct quo_problem *problem)
                              QUO_IDEMPOTENCY_KEY_MAX);
 }
 
-static bool parse_string(struct quo_slice field, struct quo_opid *ret, struct quo_problem *problem)
+static bool parse_string(struct quo_slice field, uint8_t *out, struct quo_slice *ret,
+                         struct quo_problem *problem)
 {
     uint8_t key[2 * QUO_IDEMPOTENCY_KEY_MAX];
     struct quo_sf_item item;
@@ -48,12 +48,13 @@ static bool parse_string(struct quo_slice field, struct quo_opid *ret, struct qu
     len = unescape(item.value.text, key);
     if (len > QUO_IDEMPOTENCY_KEY_MAX)
         return too_long(len, problem);
-    *ret = quo_opid_of_key(quo_slice(key, len));
+    *ret = quo_slice_copy(out, quo_slice(key, len));
     return true;
 }
 
-bool quo_idempotency_parse(const struct quo_http_request *request, struct quo_opid *ret,
-                           struct quo_problem *problem)
+bool quo_idempotency_parse_text(const struct quo_http_request *request,
+                                uint8_t out[QUO_IDEMPOTENCY_KEY_MAX], struct quo_slice *ret,
+                                struct quo_problem *problem)
 {
     const struct quo_http_header *header = quo_request_header(request, "idempotency-key");
     struct quo_slice field = header->value;
@@ -61,12 +62,24 @@ bool quo_idempotency_parse(const struct quo_http_request *request, struct quo_op
     if (quo_request_header_count(request, "idempotency-key") > 1)
         return refuse(field, "is not the only one", problem);
     if (field.len > 0 && field.data[0] == '"')
-        return parse_string(field, ret, problem);
+        return parse_string(field, out, ret, problem);
     if (field.len > QUO_IDEMPOTENCY_KEY_MAX)
         return too_long(field.len, problem);
     if (!quo_is_token(field, QUO_IDEMPOTENCY_KEY_MAX))
         return refuse(field, "is neither a string in quotes nor a token", problem);
-    *ret = quo_opid_of_key(field);
+    *ret = quo_slice_copy(out, field);
+    return true;
+}
+
+bool quo_idempotency_parse(const struct quo_http_request *request, struct quo_opid *ret,
+                           struct quo_problem *problem)
+{
+    uint8_t bytes[QUO_IDEMPOTENCY_KEY_MAX];
+    struct quo_slice key;
+
+    if (!quo_idempotency_parse_text(request, bytes, &key, problem))
+        return false;
+    *ret = quo_opid_of_key(key);
     return true;
 }
 

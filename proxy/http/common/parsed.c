@@ -52,6 +52,49 @@ bool quo_request_check_name_length(const struct quo_parsed *parsed, struct quo_p
                              parsed->key_len, QUO_COLLECTION_NAME_MAX);
 }
 
+bool quo_ledger_check_name(struct quo_slice name, struct quo_problem *problem)
+{
+    if (name.len > QUO_LEDGER_NAME_MAX)
+        return QUO_FAIL_FOR_SIZE(problem, name.len, QUO_LEDGER_NAME_MAX, QUO_PROBLEM_KEY_TOO_LONG,
+                                 "The name has %zu bytes; that of a ledger can have %u.", name.len,
+                                 QUO_LEDGER_NAME_MAX);
+    return quo_ledger_is_name(name) ||
+           QUO_FAIL(
+               problem, QUO_PROBLEM_BAD_KEY,
+               "The name of a ledger cannot be empty, or contain %s, with which its keys go on.",
+               QUO_QUOTE(quo_slice_of(QUO_LEDGER_SUFFIX)));
+}
+
+bool quo_request_check_bulk_delete(struct quo_parsed *ret, struct quo_problem *problem)
+{
+    char why[256];
+
+    if (!quo_conditions_parse(ret->request, &ret->write, &ret->has_weak_tag, problem))
+        return false;
+    if (ret->write.condition != QUO_CONDITION_NONE ||
+        quo_request_header(ret->request, "idempotency-key") != NULL)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "This DELETE takes no condition and no Idempotency-Key, because each "
+                        "request deletes what it finds: leave them out.");
+    if (ret->ask.fallback != 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                        "This DELETE takes no else, because it needs a quorum: leave out else and "
+                        "within.");
+    return quo_consistency_resolve(ret->ns, &ret->ask, true, &ret->consistency, why, sizeof why) ==
+               QUO_OK ||
+           QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
+}
+
+bool quo_request_parse_numbers(const struct quo_query_string *query, struct quo_parsed *ret,
+                               struct quo_problem *problem)
+{
+    if (!quo_query_has(query, QUO_PARAMETER_NUMBERS))
+        return true;
+    ret->numbers_are_text = quo_slice_equals_string(query->values[QUO_PARAMETER_NUMBERS], "text");
+    return ret->numbers_are_text ||
+           quo_query_refuse_value(query, QUO_PARAMETER_NUMBERS, "text was expected", problem);
+}
+
 bool quo_request_parse_entry_id(const struct quo_query_string *query, enum quo_parameter parameter,
                                 struct quo_entry_id *ret, struct quo_problem *problem)
 {

@@ -40,6 +40,7 @@ static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_SINCE] = "since",
     [QUO_PARAMETER_NOT_BEFORE] = "not-before",
     [QUO_PARAMETER_NOT_AFTER] = "not-after",
+    [QUO_PARAMETER_WHOLE] = "whole",
 };
 
 const char *quo_parameter_name(enum quo_parameter parameter)
@@ -58,7 +59,7 @@ bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret)
     return false;
 }
 
-static bool refuse_unknown_parameter(struct quo_slice name, unsigned allowed,
+static bool refuse_unknown_parameter(struct quo_slice name, uint64_t allowed,
                                      struct quo_problem *problem)
 {
     char list[LIST_MAX] = "";
@@ -76,7 +77,7 @@ static bool refuse_unknown_parameter(struct quo_slice name, unsigned allowed,
 }
 
 /* Parses one name=value pair. */
-static bool parse_name_value(struct quo_slice pair, unsigned allowed,
+static bool parse_name_value(struct quo_slice pair, uint64_t allowed,
                              struct quo_query_string *query, struct quo_problem *problem)
 {
     struct quo_slice value = pair;
@@ -88,12 +89,12 @@ static bool parse_name_value(struct quo_slice pair, unsigned allowed,
     if (quo_query_has(query, parameter))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY, "The query parameter %s is given twice.",
                         names[parameter]);
-    query->given |= 1u << parameter;
+    query->given |= UINT64_C(1) << parameter;
     query->values[parameter] = value;
     return true;
 }
 
-bool quo_query_parse(struct quo_slice text, unsigned allowed, struct quo_query_string *ret,
+bool quo_query_parse(struct quo_slice text, uint64_t allowed, struct quo_query_string *ret,
                      struct quo_problem *problem)
 {
     ret->given = 0;
@@ -115,7 +116,7 @@ bool quo_query_parse_only_parameter(struct quo_slice text, enum quo_parameter pa
         struct quo_slice value = pair;
 
         if (quo_slice_equals_string(quo_slice_split_first(&value, '='), names[parameter]) &&
-            !parse_name_value(pair, 1u << parameter, ret, problem))
+            !parse_name_value(pair, UINT64_C(1) << parameter, ret, problem))
             return false;
     }
     return true;

@@ -44,12 +44,13 @@ enum quo_parameter {
     QUO_PARAMETER_SINCE,
     QUO_PARAMETER_NOT_BEFORE,
     QUO_PARAMETER_NOT_AFTER,
+    QUO_PARAMETER_WHOLE,
     QUO_PARAMETER_COUNT
 };
 
-static_assert(QUO_PARAMETER_COUNT <= 32, "each parameter has a bit in an unsigned");
+static_assert(QUO_PARAMETER_COUNT <= 64, "each parameter has a bit in a mask");
 
-#define QUO_PARAMETER_BIT(name) (1u << QUO_PARAMETER_##name)
+#define QUO_PARAMETER_BIT(name) (UINT64_C(1) << QUO_PARAMETER_##name)
 /* The parameters that make up struct quo_ask. */
 #define QUO_PARAMETERS_OF_ASK                                                                      \
     (QUO_PARAMETER_BIT(LEVEL) | QUO_PARAMETER_BIT(R) | QUO_PARAMETER_BIT(W) |                      \
@@ -60,7 +61,7 @@ static_assert(QUO_PARAMETER_COUNT <= 32, "each parameter has a bit in an unsigne
 #define QUO_PARAMETERS_OF_PERIOD (QUO_PARAMETER_BIT(NOT_BEFORE) | QUO_PARAMETER_BIT(NOT_AFTER))
 
 struct quo_query_string {
-    unsigned given; /* A bit for each parameter that is given. Other values are not set. */
+    uint64_t given; /* A bit for each parameter that is given. Other values are not set. */
     struct quo_slice values[QUO_PARAMETER_COUNT]; /* Borrowed, and not yet decoded. */
 };
 
@@ -70,7 +71,7 @@ const char *quo_parameter_name(enum quo_parameter parameter);
 bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret);
 
 /* Splits the text after the '?'. `allowed` is a bit mask. Returns false with BAD_QUERY. */
-bool quo_query_parse(struct quo_slice text, unsigned allowed, struct quo_query_string *ret,
+bool quo_query_parse(struct quo_slice text, uint64_t allowed, struct quo_query_string *ret,
                      struct quo_problem *problem);
 
 /* Works like quo_query_parse, but ignores all other parameters, as health checks may send any. */

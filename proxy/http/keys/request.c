@@ -174,26 +174,16 @@ static bool parse_assumed_outcome(const struct quo_query_string *query, struct q
     return true;
 }
 
-static bool parse_numbers(const struct quo_query_string *query, struct quo_parsed *ret,
-                          struct quo_problem *problem)
-{
-    if (!quo_query_has(query, QUO_PARAMETER_NUMBERS))
-        return true;
-    ret->numbers_are_text = quo_slice_equals_string(query->values[QUO_PARAMETER_NUMBERS], "text");
-    return ret->numbers_are_text ||
-           quo_query_refuse_value(query, QUO_PARAMETER_NUMBERS, "text was expected", problem);
-}
-
 /* Splits the query, and parses the parameters other than consistency: `as`, `wait` and `numbers`.
  */
 static bool parse_query(struct quo_slice text, struct quo_parsed *ret,
                         struct quo_query_string *ret_query, struct quo_problem *problem)
 {
-    const unsigned numbers = ret->route == QUO_ROUTE_KEY ? 0 : QUO_PARAMETER_BIT(NUMBERS);
-    const unsigned when =
+    const uint64_t numbers = ret->route == QUO_ROUTE_KEY ? 0 : QUO_PARAMETER_BIT(NUMBERS);
+    const uint64_t when =
         is_value_read(ret) ? QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT) : 0;
-    const unsigned as = ret->route == QUO_ROUTE_RESOLVE ? QUO_PARAMETER_BIT(AS) : 0;
-    const unsigned period =
+    const uint64_t as = ret->route == QUO_ROUTE_RESOLVE ? QUO_PARAMETER_BIT(AS) : 0;
+    const uint64_t period =
         quo_method_is_write(ret->method) && as == 0 ? QUO_PARAMETERS_OF_PERIOD : 0;
 
     if (!quo_query_parse(text, QUO_PARAMETERS_OF_ASK | numbers | when | as | period, ret_query,
@@ -203,7 +193,7 @@ static bool parse_query(struct quo_slice text, struct quo_parsed *ret,
     if (quo_query_has(ret_query, QUO_PARAMETER_WAIT) &&
         !quo_ask_parse_long_poll_wait(ret_query, &ret->wait_ms, problem))
         return false;
-    return parse_numbers(ret_query, ret, problem);
+    return quo_request_parse_numbers(ret_query, ret, problem);
 }
 
 static bool check_read(struct quo_parsed *ret, bool is_counter, struct quo_problem *problem)
@@ -243,7 +233,7 @@ static bool parse_values(const struct quo_query_string *query, struct quo_parsed
 bool quo_many_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const bool is_counter = ret->route == QUO_ROUTE_MANY_COUNTERS;
-    const unsigned allowed = QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(SNAPSHOT) |
+    const uint64_t allowed = QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(SNAPSHOT) |
                              (is_counter ? QUO_PARAMETER_BIT(NUMBERS) : QUO_PARAMETER_BIT(VALUES));
     struct quo_query_string query;
 
@@ -252,7 +242,7 @@ bool quo_many_parse_request(struct quo_parsed *ret, struct quo_problem *problem)
     ret->method = QUO_METHOD_GET;
     return quo_request_find_namespace(ret, problem) &&
            quo_query_parse(ret->target.query, allowed, &query, problem) &&
-           parse_numbers(&query, ret, problem) && parse_values(&query, ret, problem) &&
+           quo_request_parse_numbers(&query, ret, problem) && parse_values(&query, ret, problem) &&
            quo_request_parse_options(&query, ret, problem) &&
            check_read(ret, is_counter, problem) && quo_request_check_names(ret, problem);
 }

@@ -25,6 +25,7 @@ struct quo_http_request {
     struct quo_period period;          /* of the batch, if the request is one of its lines */
     uint64_t pass;                     /* A line inherits the Quorate-Closing of its batch. */
     bool is_line_of_browser;           /* It is a line of a batch that came with an Origin. */
+    bool may_name_ledger; /* It is a line that books or checks, and so writes no plain value. */
 };
 
 /* Finds a header by its lower-case name; of several the first. Returns NULL when there is none. */

@@ -46,8 +46,8 @@ static bool may_join_bundle(const struct quo_service *service, const struct quo_
     if (quo_op_is_read(write) && !quo_handed_may_bundle_read(service, write))
         return false;
     return !write->is_started && !quo_op_is_of_batch(write) && write->type != QUO_REQUEST_RESOLVE &&
-           !write->consensus.bundled.is_left_alone && !quo_op_was_sent(write) &&
-           write->want.fallback == 0 && !quo_op_has_period(write) &&
+           write->type != QUO_REQUEST_FILE && !write->consensus.bundled.is_left_alone &&
+           !quo_op_was_sent(write) && write->want.fallback == 0 && !quo_op_has_period(write) &&
            write->want.r == first->want.r && write->want.w == first->want.w &&
            (write->mark == first->mark || quo_op_is_read(write)) && now_us < deadline_us_of(write);
 }

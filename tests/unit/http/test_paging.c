@@ -10,7 +10,7 @@ static struct quo_paging paging;
 static struct quo_problem problem;
 static struct quo_query_string query;
 
-static bool parse(const char *text, unsigned allowed)
+static bool parse(const char *text, uint64_t allowed)
 {
     return quo_query_parse(quo_slice_of(text), allowed, &query, &problem) &&
            quo_paging_parse_query(&query, &paging, &problem);
