@@ -34,7 +34,7 @@ enum quo_status quo_listen_try(const char *host, char *why, size_t why_size);
  * away. */
 void quo_listeners_limit_ahead(const struct quo_listeners *listeners, int bytes);
 
-/* Makes a listening socket ignore further attempts to connect, but finish those that have begun.
+/* Makes a listening socket ignore further attempts to connect, so that its queue can be emptied.
  * Their clients try again, and are refused once it is closed. Threads: any. */
 void quo_listener_ignore_newcomers(int fd);
 

@@ -788,6 +788,7 @@ class Only(TlsTest):
         self.assertEqual(self.proxy.terminate(), 0)
         self.assertLess(time.monotonic() - begun, 8 * PATIENCE)
         self.assertIn("event=proxy.stopped drained=true", self.proxy.log())
+        self.assertEqual(read_answer(idle[0])[0], 503)
         for stream in idle:
             self.assertEqual(stream.recv(1), b"")
             stream.socket.close()
