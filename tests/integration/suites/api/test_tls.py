@@ -49,7 +49,8 @@ class Stream:
         return self.output.read()
 
     def flush(self):
-        self.socket.sendall(self.output.read())
+        if self.output.pending:
+            self.socket.sendall(self.output.read())
 
     def _until_done(self, step):
         while True:

@@ -174,6 +174,7 @@ class UnderWay(unittest.TestCase):
             self.assertEqual(cluster.proxies[0].terminate(), 0)
             status, body = read_answer(s)
             self.assertEqual((status, json.loads(body)["outcome"]), (503, "not-applied"))
+            self.assertRaises(ConnectionError, s.sendall, LIVE)
 
 
 class Announced(unittest.TestCase):
