@@ -11,6 +11,7 @@ from cluster import ClusterTest
 
 
 class Heavy(ClusterTest):
+    cluster: Any
     namespace = "bank"
 
     def transact(self, op: str, keys: list[str], headers: dict[str, str]) -> Any:
