@@ -44,6 +44,7 @@ void sim_maps_make(struct sim *sim)
     struct quo_map *all = sim->all;
     all->cluster = sim->seed | 1;
     all->epoch = 1;
+    all->has_ledgers = true;
     all->replicas = s->n;
     if (s->n < s->nodes - s->spares && sim_chance(&sim->rng, 150))
         all->replicas++;

@@ -535,6 +535,8 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
         return sim_incidents_draw(seed);
     if (kind == SIM_KIND_CLOSINGS)
         return sim_closings_draw(seed);
+    if (kind == SIM_KIND_LEDGERS)
+        return sim_payments_draw(seed);
     if (kind == SIM_KIND_REPEATS)
         return sim_repeats_draw(seed);
     if (kind == SIM_KIND_SHOPS || kind == SIM_KIND_EVERYTHING)
