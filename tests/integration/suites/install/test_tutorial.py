@@ -35,16 +35,17 @@ class Documents(unittest.TestCase):
         """A read of one replica can be stale for a moment, as the README says."""
         examples = list(examples_of((ROOT / "README.md").read_text().partition("\n## ")[0]))
         self.assertEqual([one.command[-4:-1] for one in examples[:4]], ["w=2", "r=2", "w=1", "r=1"])
-        weak, transfer = examples[3], examples[5]
-        for example in *examples[:3], *examples[4:], transfer:
+        weak, payment, statement = examples[3:6]
+        for example in *examples[:3], *examples[4:], payment, statement:
             self.assertEqual(shell.run(example.command), example.output)
         wait_until(lambda: shell.run(weak.command) == weak.output, 30, "it spreads")
         for path, value in (("kv/default/author", "Ada"), ("kv/default/post", "hello"),
-                            ("kv/bank/eve", "70"), ("kv/bank/joe", "30"),
                             ("counters/social/post-likes", '{"value":1}')):
             curl = f"curl 'http://127.0.0.1:8080/v1/{path}?level=all'"
             self.assertEqual(shell.run(curl), value)
             shell.run(f"{curl} -X DELETE")
+        for name in "eve", "joe":
+            shell.run(f"curl -X DELETE 'http://127.0.0.1:8080/v1/ledgers/bank/{name}?whole=1'")
 
     def test_every_command_prints_what_the_document_shows(self):
         quickstart = Quickstart(self)
