@@ -1,4 +1,4 @@
-"""Transfers and the example bank's payments, in Quorate and PostgreSQL. See README.md.
+"""Transfers and payments with ledgers, in Quorate and PostgreSQL. See README.md.
 
 Exit status: 0, or 1 if a transfer of Quorate failed or its accounts do not add up.
 """
@@ -11,10 +11,9 @@ import mmap
 import pathlib
 import re
 import statistics
-import subprocess
-import sys
 import tempfile
 import time
+import urllib.request
 
 import generators
 import machine
@@ -23,7 +22,7 @@ from distance import check_books
 from distance_rows import RECORDS, Result, count_failed
 from places import read_balances
 from report import markdown_table, publish
-from systems import BIN, HERE, ROOT, fill, http_request, namespaces, prepare, quorate_cluster
+from systems import BIN, HERE, fill, http_request, namespaces, prepare, quorate_cluster
 
 CLIENTS = 64
 POSTGRES_CLIENTS = (8, CLIENTS)  # The better result counts.
@@ -40,7 +39,7 @@ COLLECT_SECONDS = 14
 ENGINE_COUNTS = ("rows", "lookups", "bytes")  # These follow the clock in bank_preload.c's page.
 OURS, OTHER = "Quorate", "--against"
 PREFIX = "case."
-LEDGER = "ledger/"  # The example bank's accounts and entries have this prefix.
+LEDGER, JOURNAL = "account/", "journal"
 OPENING_BALANCE = 10**9
 
 
@@ -52,7 +51,11 @@ class Case:
     is_old: bool = False
     deletes_notes: bool = False
     fee: str = ""  # The name of an account that is in every transfer.
-    is_payment: bool = False  # It is a whole payment of the example bank, with its six lines.
+    is_payment: bool = False  # It books into ledgers.
+    has_journal: bool = False
+
+    def ledgers(self) -> list[str]:
+        return [f"{LEDGER}{number:08}" for number in range(self.accounts)]
 
     @property
     def turn(self) -> int:
@@ -63,7 +66,8 @@ class Case:
         return ["pay" if self.is_payment else "transfer", "--keys", self.accounts,
                 "--prefix", LEDGER if self.is_payment else PREFIX, "--clients", CLIENTS,
                 *(() if self.is_skewed else ("--uniform",)),
-                *(("--fee", PREFIX + self.fee) if self.fee else ())]
+                *(("--fee", PREFIX + self.fee) if self.fee else ()),
+                *(("--journal", JOURNAL) if self.has_journal else ())]
 
     def script(self) -> str:
         """Returns the same transfer for pgbench, whose skew must be above 1."""
@@ -71,12 +75,15 @@ class Case:
         payer = f"random_zipfian(0, {last}, 1.001)" if self.is_skewed else f"random(0, {last})"
         payee = f"(:a + random(1, {last})) % {self.accounts}"
         ids, amounts = (f", {RECORDS + 1}", "-2, 1, 1") if self.fee else ("", "-1, 1")
-        call = "pay(replace(gen_random_uuid()::text, '-', ''), :a, :b, 1)" if self.is_payment else \
+        call = f"pay(replace(gen_random_uuid()::text, '-', ''), :a, :b, 1, {self.has_journal})" \
+            if self.is_payment else \
             f"transfer(gen_random_uuid(), array[:a, :b{ids}]::int[], array[{amounts}])"
         return f"\\set a {payer}\n\\set b {payee}\nselect {call};\n"
 
 
-CASES = [Case("the example bank's payment", is_old=True, is_payment=True),
+CASES = [Case("a payment with a journal", is_old=True, is_payment=True, has_journal=True),
+         Case("a payment", is_old=True, is_payment=True),
+         Case("a payment among ten accounts", 10, is_payment=True),
          Case("old accounts", is_old=True),
          Case("old accounts, a day later", is_old=True, deletes_notes=True),
          Case("new accounts"), Case("Zipfian payers", is_skewed=True), Case("ten accounts", 10),
@@ -89,11 +96,9 @@ class Proxies:
 
     def __init__(self, case: Case, programs: pathlib.Path) -> None:
         self.case, self.results, self.ended = case, list[Result](), 0.0
-        has_groups = case.is_payment and " 0.9." not in generators.run_tool(
-            [programs / "quorate-node", "--version"])
         self.cluster = cluster = quorate_cluster.Cluster(
             proxies=3, programs=programs,
-            namespaces=[{**namespace, "timeout_ms": 1000} for namespace in namespaces(has_groups)],
+            namespaces=[{**namespace, "timeout_ms": 1000} for namespace in namespaces(False)],
             node_settings=f"collect_every_ms = {COLLECT_SECONDS}000;" if case.deletes_notes else "")
         cluster.write_map(
             proxies=[{"name": proxy.name, "host": "127.0.0.1", "port": cluster.ports.take()}
@@ -124,23 +129,29 @@ class Proxies:
                 "deleted": nodes[0].metric("quorate_node_collected_total")}
 
     def open_accounts(self) -> None:
-        """Gives each account of the example bank its opening balance from the vault, with an
-        entry."""
-        sums = {f"{number:08}": OPENING_BALANCE for number in range(self.case.accounts)}
-        sums["vault"] = -sum(sums.values())
-        fill(self.addresses()[0], (
-            http_request("PUT", f"/v1/kv/bank/{LEDGER}{key}?timeout=30s", json.dumps(one).encode())
-            for name, amount in sums.items() for key, one in (
-                (name, amount), (f"{name}/0/opening", {"payee": name, "amount": amount}))))
+        fill(self.addresses()[0], (http_request(
+            "POST", "/v1/batch?atomic=1&timeout=30s",
+            json.dumps([{"op": "book", "ns": "bank", "key": name, "by": OPENING_BALANCE}]).encode(),
+            ["Content-Type: application/json", "Idempotency-Key: opening"])
+            for name in self.case.ledgers()))
+
+    def read_last_entries(self, names: list[str]) -> list[dict[str, int]]:
+        lines = [{"op": "statement", "ns": "bank", "key": name, "order": "desc", "limit": 1,
+                  "timeout": "30s"} for name in names]
+        request = urllib.request.Request(f"http://127.0.0.1:{self.addresses()[0]}/v1/batch",
+                                         json.dumps(lines).encode(),
+                                         {"Content-Type": "application/json"})
+        with urllib.request.urlopen(request) as answer:
+            return [one["document"]["entries"][0] for one in json.load(answer)["results"]]
 
     def audit(self) -> str | None:
-        """The example itself checks the books, so the generator cannot stray from its keys."""
-        run = subprocess.run(
-            [sys.executable, "-B", ROOT / "api/examples/bank/bank.py", "audit"], text=True,
-            env={"PYTHONPATH": str(ROOT / "api/clients/python"),
-                 "QUORATE_URL": f"http://127.0.0.1:{self.addresses()[0]}"},
-            capture_output=True, check=False)
-        return (run.stdout + run.stderr)[:500] if run.returncode else None
+        """The money must add up, and each payment must have its entries."""
+        made, last = sum(one["applied"] for one in self.results), \
+            self.read_last_entries(self.case.ledgers())
+        found = [sum(one["sum"] - OPENING_BALANCE for one in last),
+                 sum(one["n"] - 1 for one in last) / 2,
+                 self.read_last_entries([JOURNAL])[0]["n"] if self.case.has_journal else made]
+        return None if found == [0, made, made] else f"{made} payments have left {found}"
 
     def transfer(self, seconds: int | None) -> Result:
         """Takes a turn of that length, or else one of the history."""
@@ -262,7 +273,7 @@ def cells(results: list[Result], *names: str, digits: int = 0) -> list[str]:
 
 def ratio(first: list[Result], second: list[Result], name: str) -> str:
     """Returns the ratio of the means, and its range over the rounds."""
-    if not second:
+    if not first or not second:
         return ""
     rounds = [ours[name] / max(theirs[name], 1) for ours, theirs in zip(first, second)]
     return (f"{mean(first, name) / max(mean(second, name), 1):.2f} "
@@ -273,10 +284,11 @@ def make_tables(measured: dict[Case, dict[str, list[Result]]], has_other: bool) 
     speed = "per_second", "cpu_us", "busiest_us"
     rates = markdown_table(
         ["per second", "Quorate", "CPU µs", "busiest", "p99 ms", "PostgreSQL", "CPU µs", "busiest",
-         "ratio"],
+         "ratio", "by CPU", "by the busiest"],
         [[case.name, *cells(found[OURS], *speed), f"{mean(found[OURS], 'p99_us') / 1000:.0f}",
           *cells(found["PostgreSQL"], *speed),
-          ratio(found[OURS], found["PostgreSQL"], "per_second")]
+          ratio(found[OURS], found["PostgreSQL"], "per_second"),
+          *(ratio(found["PostgreSQL"], found[OURS], name).partition(" ")[0] for name in speed[1:])]
          for case, found in measured.items()], True)
     counts = markdown_table(
         ["for one transfer, on each node", "rows written", "lookups", "bytes"],

@@ -17,32 +17,35 @@ begin
     insert into transfers(key, sums) values (k, made);
     return made;
 end $$;
--- The example bank's payment: a marker, two balances, two entries and a message.
-create table booked(payment text primary key, record text not null);
-create table ledger(account int, made_at timestamptz, payment text, record text not null,
-                    primary key (account, made_at, payment));
-create table unsent(payment text primary key, record text not null);
-create function pay(name text, payer int, payee int, amount bigint) returns bigint
+-- A payment: an id that pays once, two balances, two entries, and perhaps a message for a worker.
+create table booked(payment text primary key, payer int, payee int, amount bigint);
+create table ledger(account int, made_at timestamptz, payment text, amount bigint, balance bigint,
+                    note text, primary key (account, made_at, payment));
+create table unsent(payment text primary key, note text not null);
+create function pay(name text, debtor int, creditor int, money bigint, tells boolean) returns bigint
 language plpgsql as $$
 declare
-    made text := format('{"payment": "%s", "payer": "%s", "payee": "%s", "amount": %s}', name,
-                        lpad(payer::text, 8, '0'), lpad(payee::text, 8, '0'), amount);
-    account int; total bigint; rest bigint;
+    giver text := lpad(debtor::text, 8, '0'); taker text := lpad(creditor::text, 8, '0');
+    account int; total bigint; rest bigint; other bigint;
 begin
-    insert into booked values (name, made) on conflict do nothing;
+    insert into booked values (name, debtor, creditor, money) on conflict do nothing;
     if not found then
-        if (select record from booked where payment = name) <> made then
+        if (select (payer, payee, amount) <> (debtor, creditor, money) from booked
+            where payment = name) then
             raise 'there already is a payment %', name;
         end if;
-        return (select balance from accounts where id = payer);
+        return (select balance from accounts where id = debtor);
     end if;
-    foreach account in array array[least(payer, payee), greatest(payer, payee)] loop
-        update accounts set balance = balance + case id when payer then -amount else amount end
+    foreach account in array array[least(debtor, creditor), greatest(debtor, creditor)] loop
+        update accounts set balance = balance + case id when debtor then -money else money end
             where id = account returning balance into strict total;
-        if account = payer then rest := total; end if;
+        if account = debtor then rest := total; else other := total; end if;
     end loop;
-    insert into ledger values (payer, now(), name, made), (payee, now(), name, made);
-    insert into unsent values (name, made);
+    insert into ledger values (debtor, now(), name, -money, rest, 'to ' || taker),
+                              (creditor, now(), name, money, other, 'from ' || giver);
+    if tells then
+        insert into unsent values (name, giver || ' pays ' || taker || ' ' || money);
+    end if;
     return rest;
 end $$;
 vacuum analyze;

@@ -1,4 +1,5 @@
-"""The rows for an account's latest payments: a listing in Quorate, and a query in PostgreSQL."""
+"""The rows for an account's latest payments: a ledger or listing, and PostgreSQL's query."""
+import json
 import pathlib
 import typing
 
@@ -19,8 +20,8 @@ class Grouped(Quorate):
     has_groups = True
     hit_rates = (0.8, 1.0)  # A row outside this range would not measure what its name says.
 
-    def count_pages(self) -> list[float]:
-        return [sum(node.metric(f"quorate_node_record_cache_head_{name}_total")
+    def count_pages(self, cache: str) -> list[float]:
+        return [sum(node.metric(f"quorate_node_record_cache_{cache}{name}_total")
                     for node in self.cluster.nodes) for name in ("hits", "misses")]
 
 
@@ -84,6 +85,35 @@ def prepare(system: typing.Any, keys: int, step: str) -> None:
             for account in range(accounts)))
 
 
+def prepare_ledgers(system: typing.Any, keys: int, step: str) -> None:
+    accounts = range(accounts_in(keys))
+    if step == "warm":
+        fill(system.port, (http_request("GET", f"/v1/ledgers/bank/ledger/{account}?order=desc"
+                                        f"&limit={PAGE}&level=all&timeout=30s")
+                           for account in accounts), size=1 << 16)
+        return
+    for number in range(ENTRIES):
+        fill(system.port, (http_request(
+            "POST", "/v1/batch?atomic=1&timeout=30s",
+            json.dumps([{"op": "book", "ns": "bank", "key": f"ledger/{account}", "by": 1,
+                         "value": value().decode()}]).encode(),
+            ["Content-Type: application/json", f"Idempotency-Key: p{number}"])
+            for account in accounts))
+
+
+def ledger_statement(accounts: int) -> typing.Callable[[Context], Result]:
+    def run(context: Context) -> Result:
+        requests = context.file("ledgers", lambda: (http_request(
+            "GET", f"/v1/ledgers/bank/ledger/{account}?order=desc&limit={PAGE}")
+            for account in range(accounts)))
+        entries = b"\n".join(b'"n":%d,' % (ENTRIES - back) for back in range(PAGE))
+        answers = context.file("their entries", lambda: [entries + b"\n" + value()] * accounts)
+        result: Result = generators.load(context.system.port, requests, context.seconds, CLIENTS,
+                                         "--answers", answers)
+        return result
+    return run
+
+
 def listing(query: str, numbers: range, accounts: int) -> typing.Callable[[Context], Result]:
     """Each answer must have the entries with these numbers, in this order."""
     def run(context: Context) -> Result:
@@ -100,12 +130,13 @@ def listing(query: str, numbers: range, accounts: int) -> typing.Callable[[Conte
     return run
 
 
-def in_group(measure: typing.Callable[[Context], Result]) -> typing.Callable[[Context], Result]:
+def with_hits(cache: str, measure: typing.Callable[[Context], Result]) \
+        -> typing.Callable[[Context], Result]:
     """Also checks that the caches had as many of the pages as the system's name says."""
     def run(context: Context) -> Result:
-        system, before = context.system, context.system.count_pages()
+        system, before = context.system, context.system.count_pages(cache)
         result = measure(context)
-        hits, misses = (now - then for now, then in zip(system.count_pages(), before))
+        hits, misses = (now - then for now, then in zip(system.count_pages(cache), before))
         if not system.hit_rates[0] <= hits / max(hits + misses, 1) <= system.hit_rates[1]:
             raise RuntimeError(f"the caches had {hits:.0f} of {hits + misses:.0f} pages, which "
                                "does not fit this row: leave --keys at its default")
@@ -134,7 +165,10 @@ def statement_rows(keys: int) -> typing.Iterator[Row]:
                         accounts)
     yield Row("quorate", "statement", "statements", statement, data)
     for system in (UNCACHED, CACHED):
-        yield Row(system, "statement in a key group", "statements", in_group(statement), data)
+        yield Row(system, "statement in a key group", "statements", with_hits("head_", statement),
+                  data)
+        yield Row(system, "statement of a ledger", "statements",
+                  with_hits("", ledger_statement(accounts)), (("ledgers", keys, VALUE_BYTES),))
     for clients in (8, CLIENTS):
         yield Row("postgres", f"statement, {clients} clients", "statements",
                   indexed_query(accounts, clients), data)

@@ -23,9 +23,7 @@ enum step {
     STEP_CREATE,   /* The key must not exist yet. */
     STEP_TRANSFER, /* All accounts change, or none does. */
     STEP_LIST,     /* The client's name is a prefix, whose first PAGE_KEYS keys are listed. */
-    /* Only Quorate has these two requests, which make a payment of the example bank. */
-    STEP_LOOK,
-    STEP_PAY,
+    STEP_PAY,      /* Only Quorate has this one, which books into ledgers. */
 };
 /* A majority's reads may be stale; its writes are strong ones. Only Quorate has the last three. */
 enum level {
@@ -61,10 +59,11 @@ struct client {
     uint64_t request_id;       /* for an Idempotency-Key; 0: none */
     const char *command;
     char tag[VALUE_HEAD + 16]; /* what the dialect keeps of a READ for the SWAP after it */
-    struct account accounts[ACCOUNTS_MAX]; /* of TRANSFER, LOOK and PAY; ADD has one */
+    struct account accounts[ACCOUNTS_MAX]; /* of TRANSFER and PAY; ADD has one */
     unsigned account_count;
-    char payment[33]; /* This is the name of the payment of LOOK and PAY. */
-    bool is_poor;     /* The first account must not fall below -1. */
+    char payment[33];    /* This is the id of PAY, ... */
+    const char *journal; /* ...and its journal, or NULL. */
+    bool is_poor;        /* The first account must not fall below -1. */
 
     /* The link's and the dialect's. */
     uint8_t body[BODY_BYTES], reply[REPLY_BYTES];

@@ -30,7 +30,7 @@ static const struct workload {
     {"put", 100, STEP_WRITE, false},     {"add", 100, STEP_ADD, false},
     {"fill", 100, STEP_INSERT, true},    {"warm", 0, STEP_WRITE, true},
     {"create", 100, STEP_CREATE, false}, {"transfer", 100, STEP_TRANSFER, false},
-    {"list", 0, STEP_LIST, false},       {"pay", 100, STEP_LOOK, false},
+    {"list", 0, STEP_LIST, false},       {"pay", 100, STEP_PAY, false},
 };
 
 static struct {
@@ -40,7 +40,7 @@ static struct {
     unsigned ports[PORTS_MAX], port_count, clients, keys, seconds, patience_ms, ramp_ms, accounts;
     unsigned count;
     bool is_uniform, is_sequential, is_keyed, is_spread, is_poor;
-    const char *command, *prefix, *fee, *settlement;
+    const char *command, *prefix, *fee, *settlement, *journal;
 } options = {.dialect = &quorate_dialect,
              .workload = workloads,
              .clients = 64,
@@ -131,7 +131,8 @@ static void begin_operation(struct client *client)
         client->name[strlen(options.prefix)] = '\0';
     } else if (step == STEP_TRANSFER) {
         choose_accounts(client);
-    } else if (step == STEP_LOOK) {
+    } else if (step == STEP_PAY) {
+        client->journal = options.journal;
         choose_accounts(client);
         snprintf(client->payment, sizeof client->payment, "%016" PRIx64 "%016" PRIx64,
                  judge_draw(run.judge), judge_draw(run.judge));
@@ -204,10 +205,6 @@ void client_answered(struct client *client, enum outcome outcome, struct bytes v
     if (client->step == STEP_COMMAND) {
         printf("%.*s\n", (int)value.size, value.size > 0 ? (const char *)value.at : "");
         exit(outcome != OUTCOME_DONE);
-    }
-    if (client->step == STEP_LOOK && outcome == OUTCOME_DONE) {
-        send_step(client, STEP_PAY);
-        return;
     }
     if ((client->step == STEP_CREATE || client->step == STEP_PAY) && outcome == OUTCOME_CONFLICT)
         outcome = OUTCOME_FAILED;
@@ -325,6 +322,7 @@ static const struct argp_option argp_options[] = {
     {"accounts", 'a', "N", 0, "in each transfer (2)", 0},
     {"settlement", 'S', "KEY", 0, "takes the place of one account in every transfer", 0},
     {"fee", 'f', "KEY", 0, "one more account, which takes part in every transfer", 0},
+    {"journal", 'j', "KEY", 0, "Quorate: the first ledger of every payment", 0},
     {"poor", 'o', 0, 0, "Quorate: a transfer is refused if its payer would owe more than 1", 0},
     {"keyed", 'i', 0, 0, "Quorate: writes have an Idempotency-Key", 0},
     {"seconds", 's', "N", 0, "to measure (1)", 0},
@@ -367,13 +365,14 @@ static void check_options(struct argp_state *state)
         argp_error(state, "only Quorate has --keyed");
     if (options.workload->step >= STEP_ADD && !is_quorate && options.dialect != &etcd_dialect)
         argp_error(state, "only Quorate and etcd have the workload %s", options.workload->name);
-    if (options.workload->step == STEP_LOOK &&
+    if (options.workload->step == STEP_PAY &&
         (!is_quorate || options.keys < 2 || options.accounts != 2 || options.fee != NULL))
         argp_error(state, "only Quorate has the workload pay, which is between two accounts");
     if (options.level >= LEVEL_SESSION && options.dialect != &quorate_http2_dialect)
         argp_error(state, "only quorate-http2 has this level");
     if (strlen(options.prefix) + NUMBER_DIGITS >= NAME_SIZE ||
         (options.fee != NULL && strlen(options.fee) >= NAME_SIZE) ||
+        (options.journal != NULL && strlen(options.journal) >= NAME_SIZE) ||
         (options.settlement != NULL && strlen(options.settlement) >= NAME_SIZE))
         argp_error(state, "a prefix or account is too long: a key has at most %u bytes",
                    NAME_SIZE - 1);
@@ -411,6 +410,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.accounts = number(value);
     else if (key == 'f')
         options.fee = value;
+    else if (key == 'j')
+        options.journal = value;
     else if (key == 'S')
         options.settlement = value;
     else if (key == 'r')

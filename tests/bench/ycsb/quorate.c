@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "client.h"
 #include "tests/bench/answers.h"
@@ -20,10 +19,10 @@ static void make_path(const struct client *client, struct request *ret)
         "strong", "quorum", "eventual", "session", "bounded&max-stale=2s", "all"};
     const char *level = levels[client->level];
 
-    if (client->step == STEP_TRANSFER || client->step == STEP_PAY)
+    if (client->step == STEP_TRANSFER)
         stpcpy(ret->path, "/v1/batch?atomic=1");
-    else if (client->step == STEP_LOOK)
-        stpcpy(ret->path, "/v1/kv/bank:get?values=bytes&level=quorum");
+    else if (client->step == STEP_PAY)
+        stpcpy(stpcpy(ret->path, "/v1/batch?atomic=1&id="), client->payment);
     else if (client->step == STEP_ADD)
         snprintf(ret->path, sizeof ret->path, "/v1/counters/bank/%s:add?level=%s", client->name,
                  level);
@@ -36,35 +35,24 @@ static void make_path(const struct client *client, struct request *ret)
                level);
 }
 
-/* Writes the transaction of `pay` in api/examples/bank/bank.py, and returns its size. */
+/* Writes a payment like that of api/examples/bank/bank.py, and returns its size. */
 static size_t make_payment(const struct client *client, char *body)
 {
     const char *payer = client->accounts[0].name, *payee = client->accounts[1].name;
-    const char *payment = client->payment;
     const size_t folder = strcspn(payer, "/") + (strchr(payer, '/') != NULL);
-    char record[256], second[24];
-    struct timespec now;
-    struct tm parts;
+    int size = 0;
 
-    clock_gettime(CLOCK_REALTIME, &now);
-    strftime(second, sizeof second, "%Y-%m-%dT%H:%M:%S", gmtime_r(&now.tv_sec, &parts));
-    snprintf(record, sizeof record,
-             "\"{\\\"payment\\\": \\\"%s\\\", \\\"payer\\\": \\\"%s\\\", "
-             "\\\"payee\\\": \\\"%s\\\", \\\"amount\\\": 1}\"",
-             payment, payer + folder, payee + folder);
-    int size = snprintf(
-        body, BODY_BYTES,
-        "{\"op\":\"put\",\"ns\":\"bank\",\"key\":\"booked/%s\",\"value\":%s,"
-        "\"if-none-match\":\"*\"}\n"
-        "{\"op\":\"add\",\"ns\":\"bank\",\"key\":\"%s\",\"by\":-1,\"min\":0,\"if-match\":\"*\"}\n"
-        "{\"op\":\"add\",\"ns\":\"bank\",\"key\":\"%s\",\"by\":1,\"if-match\":\"*\"}\n"
-        "{\"op\":\"put\",\"ns\":\"bank\",\"key\":\"unsent/%s\",\"value\":%s}\n",
-        payment, record, payer, payee, payment, record);
-    for (unsigned i = 0; i < 2; i++)
-        size +=
-            snprintf(body + size, BODY_BYTES - (size_t)size,
-                     "{\"op\":\"put\",\"ns\":\"bank\",\"key\":\"%s/%s.%06ld/%s\",\"value\":%s}\n",
-                     client->accounts[i].name, second, now.tv_nsec / 1000, payment, record);
+    if (client->journal != NULL)
+        size = snprintf(
+            body, BODY_BYTES,
+            "{\"op\":\"book\",\"ns\":\"bank\",\"key\":\"%s\",\"value\":\"%s pays %s 1\"}\n",
+            client->journal, payer + folder, payee + folder);
+    size += snprintf(body + size, BODY_BYTES - (size_t)size,
+                     "{\"op\":\"book\",\"ns\":\"bank\",\"key\":\"%s\",\"by\":-1,\"min\":0,"
+                     "\"if-match\":\"*\",\"value\":\"to %s\"}\n"
+                     "{\"op\":\"book\",\"ns\":\"bank\",\"key\":\"%s\",\"by\":1,"
+                     "\"if-match\":\"*\",\"value\":\"from %s\"}\n",
+                     payer, payee + folder, payee, payer + folder);
     return (size_t)size;
 }
 
@@ -78,12 +66,6 @@ static const char *make_body(struct client *client)
         return "GET";
     if (client->step == STEP_ADD) {
         client->body_size = (size_t)(stpcpy(body, "{\"by\":1}") - body);
-        return "POST";
-    }
-    if (client->step == STEP_LOOK) {
-        client->body_size =
-            (size_t)snprintf(body, BODY_BYTES, "{\"names\":[\"booked/%s\",\"%s\",\"%s\"]}",
-                             client->payment, client->accounts[0].name, client->accounts[1].name);
         return "POST";
     }
     if (client->step == STEP_PAY) {
