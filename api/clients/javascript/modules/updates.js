@@ -2,10 +2,14 @@
 import { etagOf, valueOf } from './answers.js';
 import { conditionOf, contentOf, matching, need, ttlOf } from './arguments.js';
 import { newKey } from './call.js';
-import { ConditionFailed, NotApplied, QuorateError, recast, unlessNotFound } from './errors.js';
+import { ConditionFailed, NotApplied, QuorateError, errorOf, recast,
+    unlessNotFound } from './errors.js';
 import { IS_BROWSER } from './limits.js';
 import { about } from './requests.js';
 
+const UNDONE = { type: 'history-lost', title: 'The outcome of the update is no longer known',
+    detail: 'Its idempotency key was used, but a restore may have undone that write.',
+    do: 'Read the value, and update it with a new key if your change is missing.' };
 // After a conflict, update() waits up to this long; the limit doubles with each one.
 const CONFLICT_MIN = 5, CONFLICT_MAX = 200;
 
@@ -79,7 +83,7 @@ export async function update(sender, namespace, key, change, options) {
  * turn may be taken. If the update cannot go on, it calls `fail` with the error. */
 function tookEffectEarlier(refusal, fail) {
     if (refusal?.earlierOutcome === 'unknown')
-        fail(recast(refusal, 'unknown'));
+        fail(errorOf(UNDONE, 409, 'unknown'));
     if (!refusal?.earlierOutcome && !(refusal instanceof ConditionFailed))
         fail(refusal);
     return refusal.earlierOutcome === 'applied';

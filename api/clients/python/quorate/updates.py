@@ -10,7 +10,7 @@ from typing import Callable, Iterator, Optional, Tuple, Union
 from .answers import _value
 from .arguments import _condition, _content, _matching, _shown, _ttl
 from .call import _Call, _new_key
-from .errors import ConditionFailed, NotApplied, NotFound, QuorateError, _note_if_cancelled, _recast
+from .errors import ConditionFailed, NotApplied, NotFound, QuorateError, _error, _note_if_cancelled
 from .limits import Key
 from .requests import _Request, _about
 from .results import Value
@@ -18,6 +18,9 @@ from .sender import _Sender
 
 # After a conflict, update() waits up to this many seconds; the limit doubles with each one.
 CONFLICT_MIN, CONFLICT_MAX = 0.005, 0.2
+UNDONE = {"type": "history-lost", "title": "The outcome of the update is no longer known",
+          "detail": "Its idempotency key was used, but a restore may have undone that write.",
+          "do": "Read the value, and update it with a new key if your change is missing."}
 
 
 def _close_turns(sender: _Sender, write: _Request, name: str, call: _Call) -> Tuple[int, bool]:
@@ -79,7 +82,7 @@ def _took_effect_earlier(refusal: QuorateError) -> bool:
     """Judges a refused write of an update: True if another call has made the update, False if the
     next turn may be taken. Raises the refusal if the update cannot go on."""
     if refusal.earlier_outcome == "unknown":
-        raise _recast(refusal, "unknown")
+        raise _error(UNDONE, 409, "unknown")
     if not refusal.earlier_outcome and not isinstance(refusal, ConditionFailed):
         raise refusal
     return refusal.earlier_outcome == "applied"
