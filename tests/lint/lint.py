@@ -31,6 +31,7 @@ import remedies
 import scripts
 import shape
 import symbols
+import table_rows
 import text
 import tidy
 import unlinted
@@ -57,6 +58,7 @@ CHECKS = {
     "python": python_style.check,
     "javascript": javascript_style.check,
     "harness": harness.check,
+    "table_rows": table_rows.check,
     "unlinted": unlinted.check,
     "tidy": tidy.check,
 }

@@ -30,6 +30,7 @@ import remedies
 import scripts
 import shape
 import symbols
+import table_rows
 import text
 import tidy
 import unlinted
@@ -617,6 +618,19 @@ class NewFilesTest(Planted):
                                  "def f():\n    import test_d\nfrom a import test_e\n")
         self.assertEqual([finding.split(" is ")[0] for finding in self.findings(harness)],
                          ["new.py:2: test_a", "new.py:3: test_c", "new.py:5: test_d"])
+
+    def test_table_rows(self):
+        self.plant(table_rows.PYTHON, "class Quorate:\n" + "".join(
+            f"    def {name}(self): pass\n" for name in ("put", "_own", "close", "pay")))
+        self.plant(table_rows.JAVASCRIPT, "    constructor() {\n    async *payOut() {\n    #a() {")
+        self.plant(table_rows.COMMAND,
+                   'TASKS = {"read and write": "del", "back up and copy": "mirror"}')
+        self.plant(table_rows.CALLS, 'WITHOUT_ROW = {"close put": "why", "pay": ""}\n'
+                                     "def call(q): q.put()\ndef look(q): q.pay()\n")
+        self.plant(table_rows.COMMANDS, 'WITHOUT_ROW = {}\ndef call(q): q.run("del")\n')
+        self.assertEqual([finding.split(": ")[1] for finding in self.findings(table_rows)],
+                         ["pay has no row", "pay_out has no row", "put needs no reason",
+                          "mirror has no row"])
 
     def test_unlinted(self):
         for path in "api/a.c", "a.py", "a.mjs", "a.md", "deploy/go", "a.go", "api/go":

@@ -1126,15 +1126,6 @@ cases:
                                                              {op: add, ns: bank, key: $k, by: 1}]]}]}]}
     - {items: [bank, $k], gives: [[$k, "30"], ["${k}0", "85"], ["${k}1", "95"], ["${k}2", "90"]]}
 
-  a repeated transaction takes effect once:
-    steps:
-    - {transaction: [&move [{op: add, ns: bank, key: "${k}0", by: -5}, {op: add, ns: bank, key: "${k}1", by: 5}]],
-       idempotency_key: $k, gives: !each [2, {outcome: applied}]}
-    - {transaction: [*move], idempotency_key: $k}
-    - {transaction: [[{op: add, ns: bank, key: "${k}1", by: 1}, {op: add, ns: bank, key: "${k}0", by: -1, min: -5}]],
-       raises: ConditionFailed, error: {slug: counter-bound, line: 2}}
-    - {items: [bank, $k], gives: [["${k}0", "-5"], ["${k}1", "5"]]}
-
   the other proxy is used when one is gone:
     in: *all
     steps:

@@ -9,7 +9,6 @@ import time
 import unittest
 from unittest import mock
 
-from chance import drawn
 from clients import javascript
 from clients.javascript import quorate
 from cluster import ClusterTest, Threads, wait_until
@@ -82,52 +81,6 @@ class Python(ClusterTest):
 
         self.connect().delete_post("social", self.prefix, posts.pop()[0], self.followers,
                                    timeout=60)
-        self.assert_all_have(posts)
-
-    def test_posts_repetitions_edits_and_deletes_race(self):
-        def insist(call, *arguments, **options):
-            while True:
-                try:
-                    return call("social", self.prefix, *arguments, **options)
-                except quorate.NotFound:  # An edit has come after the delete.
-                    return None
-                except quorate.QuorateError:
-                    time.sleep(0.01)
-
-        def play(number):
-            deed, delay, level, victim = plan[number]
-            time.sleep(delay)
-            if deed == "kill":
-                victim.kill()
-            elif deed == "edit":
-                insist(clients[number].edit_post, post, f"edit {number}", followers, level=level)
-            elif deed == "delete":
-                insist(clients[number].delete_post, post, followers, level=level)
-            else:
-                known = {"entry_id": post} if deed == "continue" else {"idempotency_key": key}
-                self.assertEqual(insist(clients[number].post, "first", followers, level=level,
-                                        **known), post)
-
-        chance, clients = drawn("race"), [self.connect() for _ in range(5)]
-        followers, deleted = self.followers, set()
-        for number in range(6):
-            key = f"{self.prefix} {number}"
-            post = self.judge.post("social", self.prefix, "first", [], idempotency_key=key)
-            deeds = ["repeat", "continue", "edit", chance.choice(["edit", "repeat"]),
-                     "delete" if number % 2 else "edit"]
-            victims = self.cluster.proxies[number % 3 % 2], chance.choice(self.cluster.nodes)
-            plan = [(deed, chance.uniform(0, 0.02), chance.choice(["eventual", "quorum"]), victim)
-                    for deed, victim in [*zip(deeds, 5 * [None]), *zip(2 * ["kill"], victims)]]
-            with Threads(play, len(plan)):
-                pass
-            deleted |= {post} if "delete" in deeds else set()
-            for process in victims:
-                process.start()
-            self.cluster.wait_for_links()
-        posts = [(entry.id, entry.text)
-                 for entry in self.judge.entries("social", self.prefix, level="all")]
-        self.assertEqual([(post in deleted, text[:4]) for post, text in posts],
-                         3 * [(False, "edit")])
         self.assert_all_have(posts)
 
     def test_a_follower_gets_a_copy_that_is_far_behind(self):

@@ -1,0 +1,1 @@
+"""Every call against every event. table.py says how it works."""
