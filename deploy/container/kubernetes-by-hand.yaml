@@ -10,6 +10,7 @@ data:
       "cluster": "a123456789abcdef",
       "epoch": 1,
       "replicas": 3,
+      "ledgers": true,
       "nodes": [
         {"name": "quorate-node-0", "replica": "5f2a90c1d3e47b68", "host": "quorate-node-0.quorate-node", "port": 7101},
         {"name": "quorate-node-1", "replica": "81bd04e7f6a2c935", "host": "quorate-node-1.quorate-node", "port": 7101},

@@ -45,6 +45,7 @@ def first_map(founders: List[peers.Peer]) -> peers.Map:
                       "host": one.host, "port": peers.NODE_PORT,
                       **({"zone": one.zone} if one.zone else {})})
     return {"cluster": new_id(), "epoch": 1, "replicas": min(COPIES, len(nodes)), "nodes": nodes,
+            "ledgers": True,
             "proxies": [{"name": node["name"], "host": node["host"], "port": peers.PROXY_PORT}
                         for node in nodes[:PROXIES_MAX]],
             "namespaces": [{"id": 1, "name": "default", "kind": "mixed"}]}

@@ -20,7 +20,7 @@ from quorate_command.local.spec import Spec, host
 NAMESPACES = {"default": "mixed", "bank": "cas", "social": "crdt"}
 TIMEOUT_MS = 5000  # a busy machine or a slow disk should not make a trial fail
 # A reset keeps these members of the map and of its nodes.
-MAP_MEMBERS = ("replicas", "partitions", "proxies")
+MAP_MEMBERS = ("replicas", "partitions", "proxies", "ledgers")
 NODE_MEMBERS = ("name", "host", "port", "zone", "weight")
 REPLICA = "[0-9a-f]{16}"
 RESETTING = "resetting"  # This file exists while the stores may not match the map.
@@ -166,6 +166,7 @@ def _create_cluster(folder: Folder, spec: Spec, free: Iterator[int]) -> None:
         for rows in (nodes, proxies, namespaces))
     folder.write("map.json",
                  f'{{"cluster": "{cluster}", "epoch": 1, "replicas": {min(spec.nodes, 3)},\n'
+                 ' "ledgers": true,\n'
                  f' "nodes": [\n{node_lines}\n ],\n "proxies": [\n{proxy_lines}\n ],\n'
                  f' "namespaces": [\n{namespace_lines}\n ]}}\n')
 

@@ -71,6 +71,10 @@ class TwoReleases(Site):
         make_packages(old / "sources", old, self.first_release)
         make_packages(ROOT, BIN, self.next_release)
 
+    def read_page(self) -> str:
+        """The older release does not know this member of the map."""
+        return super().read_page().replace('  "ledgers": true,\n', "")
+
     def lay_next_release(self) -> None:
         self.machines.at_once(range(self.count), lambda number: self.type(number, "rm *.deb"))
         self.lay_packages(self.next_release)
