@@ -10,10 +10,12 @@ from itertools import chain
 
 from quorate_command.cluster.client import Client, Failure, Misuse, printable
 from quorate_command.cluster.connections import SnapshotLost, connect
+from quorate_command.cluster.ledgers import refuse_cutting
 from quorate_command.cluster.namespaces import choose, list_namespaces
 from quorate_command.cluster.snapshots import add_no_snapshot, one_moment
 from quorate_command.cluster.wire import dump
 from quorate_command.copies.backup.records import Reader, counted, in_pieces, is_made_id
+from quorate_command.copies.restore.whole_ledgers import select_ledgers
 from quorate_command.tables.lines import FAILED_EXPORT
 from quorate_command.terminal.pieces import Pieces
 from quorate_command.terminal.progress import Progress, warn
@@ -54,20 +56,20 @@ def run_export(client: Client, args: argparse.Namespace) -> int:
 def export(client: Client, args: argparse.Namespace, output: Pieces) -> None:
     if args.prefix == "":  # A variable that is not set must not hand out everybody's data.
         raise Misuse("--prefix is empty; to export all of the namespace, leave it out")
+    refuse_cutting(prefix := os.fsencode(args.prefix or ""))
     # Progress is not shown with a pipe, because its reader may write to the terminal too.
     is_shown = sys.stderr.isatty() and stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode)
     with connect(client, args) as connections, Progress(is_shown) as progress:
         namespace, = choose(list_namespaces(connections)["namespaces"], [args.namespace],
                             "the cluster")
         progress.begin(args.namespace)
-        prefix = os.fsencode(args.prefix or "")
         with one_moment(connections, [args.namespace], not args.no_snapshot,
                         prefix=prefix) as snapshot:
             # Printed lines cannot be taken back, so wait for a node as long as allowed.
             if snapshot:
                 connections.snapshot_since = -math.inf
             reader = Reader(connections, namespace, snapshot.get("id"), prefix)
-            print_lines(reader, args.unsorted, "ttl" in namespace, progress, output)
+            print_lines(reader, args, "ttl" in namespace, progress, output)
     if args.prefix and not progress.lines:
         warn(f"nothing in {args.namespace} begins with {printable(args.prefix)}")
 
@@ -77,11 +79,14 @@ def name_id(entry: "re.Match[bytes]") -> bytes:
     return entry[1] if is_made_id(entry[2].decode()) else b'%s,"id":"%s"' % (entry[1], entry[2])
 
 
-def print_lines(reader: Reader, is_unsorted: bool, has_ttl: bool, progress: Progress,
+def print_lines(reader: Reader, args: argparse.Namespace, has_ttl: bool, progress: Progress,
                 output: Pieces) -> None:
     try:
-        keys = reader.keys(progress.reach) if is_unsorted else in_pieces(reader.sorted_keys())
+        keys = reader.keys(progress.reach) if args.unsorted else in_pieces(reader.sorted_keys())
         for lines in counted(chain(keys, in_pieces(reader.collections())), progress):
+            if args.no_snapshot and any(select_ledgers(lines.splitlines())):
+                warn("without a snapshot, a ledger that changes meanwhile is not exported whole, "
+                     "and import then refuses the file")
             # Without a word about their end, an import would give these values the default ttl.
             if has_ttl:
                 lines = PERMANENT.sub(rb'\1,"ttl":"none"}', lines)

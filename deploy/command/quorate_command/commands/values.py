@@ -94,7 +94,7 @@ def register(subparsers) -> None:
                      help="let the value expire, such as after 30s; none: never")
     put.add_argument("--content-type", metavar="TYPE", help="such as application/json")
     delete = add("del", run_del, "delete a key, or many, or a timeline, set or counter",
-                 "Many are deleted in pieces, not atomically.",
+                 "Many are deleted in pieces, not atomically. A prefix includes its ledgers.",
                  "--all-types --if-match --unmet-status -w")
     choice = delete.add_mutually_exclusive_group()
     for what in "prefix", *COLLECTIONS:

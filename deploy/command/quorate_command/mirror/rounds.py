@@ -317,6 +317,7 @@ class Rounds:
 
     def _stage(self, archive: Archive, entry: Document, changed: Optional[Index]) -> None:
         name, copy = entry["name"], self.second.find_namespace(entry)
+        self.second.refuse_ledgers(copy, entry, archive.lines(entry), not self.args.leave_open)
         before = self.ledger.state(name)
         if before.pending:
             self.ledger.unstage(name)

@@ -9,10 +9,11 @@ import pathlib
 import sys
 import time
 from functools import partial
-from typing import Callable, Dict, List, Optional
+from itertools import chain
+from typing import Callable, Dict, Iterable, List, Optional
 
 from quorate_command.cluster.client import Client, Failure, Misuse, until_refused
-from quorate_command.cluster.closing import MIRROR
+from quorate_command.cluster.closing import MIRROR, Range
 from quorate_command.cluster.connections import Connections, connect, read_clock
 from quorate_command.cluster.namespaces import list_namespaces
 from quorate_command.cluster.wire import LOST, NO_FEED, Document, format_seconds
@@ -28,9 +29,13 @@ from quorate_command.copies.restore.fence import Fence
 from quorate_command.copies.restore.fitting import check_fit, refuse_for_quota
 from quorate_command.copies.restore.present import Present, read_missing
 from quorate_command.copies.restore.sending import Sender
+from quorate_command.copies.restore.whole_ledgers import find_obstacle, refuse_ledgers
 from quorate_command.mirror.closed_copy import ClosedCopy
 from quorate_command.mirror.ledger import Ledger
 from quorate_command.terminal.progress import Progress, warn
+
+NOT_CLOSED = ("clients could see a part of it while the copy is open\n  What to do: give the "
+              "mirror the right operate in the second cluster, and do without --leave-open.")
 
 
 def add_options(parser: argparse.ArgumentParser, is_required: bool) -> None:
@@ -85,6 +90,14 @@ class SecondCluster:
 
     def find_namespace(self, entry: Document) -> Document:
         return self.find_namespaces([entry])[0]
+
+    def refuse_ledgers(self, namespace: Document, entry: Document, lines: Iterable[bytes],
+                       will_close: bool = False) -> None:
+        """Raises Failure if the lines of a round have a ledger that the copy cannot take."""
+        is_closed = will_close or Range(namespace["name"]) in self.closing.ranges
+        if "cas" in (namespace["kind"], entry["kind"]):
+            refuse_ledgers(lines, "mirrored", find_obstacle(self.client, namespace) or
+                           NOT_CLOSED * (not is_closed))
 
     def check(self, namespace: Document, is_thorough: bool = False) -> Optional[str]:
         """Reads what has changed since the last check, or else everything. Returns how that differs
@@ -163,6 +176,12 @@ class SecondCluster:
                is_resumed: bool) -> None:
         """Deletes come first, because they make room in a quota."""
         name, ledger = namespace["name"], self.ledger
+
+        def read_due() -> tuple[Iterable[bytes], Iterable[bytes]]:
+            writes = select(archive.lines(entry), partial(ledger.is_write_due, name))
+            return (deletion(name, subject) for subject in ledger.due_deletions(name)), \
+                (line for _, line in writes)
+        self.refuse_ledgers(namespace, entry, chain(*read_due()))
         with self.connections.again() as connections, Progress() as progress, \
                 Fence(connections, self.folder / f"fence-{name}") as fence:
             self.closing.admit(connections, name)
@@ -172,13 +191,11 @@ class SecondCluster:
             mark = self.folder / f"adding-{name}"
             # An earlier release may have begun the round, and only its keys find its additions.
             sender.unkeyed_mark, sender.has_doubts = None if is_resumed else mark, mark.exists()
-            deletions = (deletion(name, subject) for subject in ledger.due_deletions(name))
-            writes = select(archive.lines(entry), partial(ledger.is_write_due, name))
             with until_refused("quota-exceeded",
                                then=refuse_for_quota(self.client, namespace, "more")):
                 if count:
                     connections.yield_to_clients(name)
-                    for lines in deletions, (line for _, line in writes):
+                    for lines in read_due():
                         sender.send(read_missing(lines, entry, Present(), progress))
             mark.unlink(missing_ok=True)
 

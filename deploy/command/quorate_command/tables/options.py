@@ -35,6 +35,9 @@ class Options(NamedTuple):
     scale: Optional[int] = None
     together: Optional[str] = None
     markers: str = ""
+    are_ledgers: bool = False
+    journal: str = ""
+    text: Optional[str] = None
     allows_unbalanced: bool = False
     has_one_currency: bool = False
     is_cassandra: bool = False

@@ -108,7 +108,8 @@ class Command(unittest.TestCase):
             "add node-9=127.0.0.1:{port}", "remove node-9", "replace node-9 new=127.0.0.1:{port}",
             "weights node-1=50", "zones a=node-1", "replicas 3", "recover", "cancel 7",
             "put default/a b", "get default/a", "ls", "watch default/a --limit 1", "del default/a",
-            "copies grow", "copies keep",
+            "copies grow", "copies keep", "ledger show bank/a", "ledger list bank/",
+            "ledger trim bank/a --before 2027", "ledger delete bank/a", "ledger move bank/a",
             "token list", "token add shop --watch", "address node-9=127.0.0.1:{port}",
             "verify {}/backup --cluster", "mirror {}/mirror --once --to http://127.0.0.1:{port}")]
         listed = re.findall(r"(?m)^    ([a-z]+)  ", self.run_it("--help").stdout)

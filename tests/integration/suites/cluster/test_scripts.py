@@ -23,7 +23,7 @@ LINES = ["--version", "--help", "status", "top", "compare 0", "key default/a", "
          "get default/a", "put --json default/b c", "del --prefix default/none", "ls default/",
          "watch default/a --limit 1", "export default", "import default {folder}/lines",
          "backup {folder}/new --namespace social", "restore {folder}/backup",
-         "verify {folder}/backup",
+         "verify {folder}/backup", "ledger delete bank/nobody",
          "namespace list", "namespace open social", "namespace add new --kind lww",
          "namespace set social --value-max 999", "try status", "try start",
          "weights node-1=50 --yes", "zones a=node-1,node-2,node-3 --yes"]

@@ -86,6 +86,7 @@ class Commands(UsedTest):
         self.check_settings()
         self.check_a_node_under_load()
         self.use_keys()
+        self.use_ledgers()
         self.export_and_import()
         self.back_up_and_restore()
         self.cancel_a_plan()
@@ -308,6 +309,15 @@ class Commands(UsedTest):
         self.quorate("del", "default/colour")
         self.assertEqual(self.quorate("ls", "default/").split(),
                          sorted(f"default/key-{number}" for number in range(KEYS)))
+
+    def use_ledgers(self) -> None:
+        self.quorate("put", "bank/account/ada", "70")
+        self.quorate("ledger", "move", "--prefix", "--yes", "bank/account/", says="1 counter moved")
+        self.quorate("ledger", "show", "bank/account/ada", says="\t70\t70\tmoved-from-counter")
+        self.quorate("ledger", "trim", "--yes", "bank/account/ada", "--before", "2999")
+        self.assertEqual(self.quorate("ledger", "list", "bank/"), "bank/account/ada\t70\n")
+        self.quorate("ledger", "delete", "--yes", "bank/account/ada", says="Deleted")
+        self.quorate("del", "bank/account/ada")
 
     def export_and_import(self) -> None:
         lines = self.cluster.folder / "default.ndjson"

@@ -270,6 +270,7 @@ class EveryTime(unittest.TestCase):
              for one in json.loads((data / "map.json").read_text())["namespaces"]
              if not one["name"].startswith("_cluster")},
             {"default": 600, "bank": 600, "orders": 900})
+        self.assertTrue(json.loads((data / "map.json").read_text())["ledgers"])
 
     def test_a_reset_deletes_only_the_stores_of_its_own_nodes(self):
         start = self.quickstart

@@ -11,7 +11,7 @@ from quorate_command.cluster.wire import Document, dump, text_or_base64
 from quorate_command.copies.directory.history import time_of_etag
 
 NDJSON = {"Content-Type": "application/x-ndjson"}
-READS = "get", "counter", "entries", "elements"
+READS = "get", "counter", "entries", "elements", "statement"
 
 
 def find(client: Client, target: str) -> Optional[Tuple[http.client.HTTPMessage, bytes]]:

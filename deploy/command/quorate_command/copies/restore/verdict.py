@@ -13,7 +13,7 @@ class Finding(enum.Enum):
 
 
 KEYS_STAY_BEHIND = ("A copy has no Idempotency-Keys, so a payment that is repeated here counts "
-                    "again, unless it has a marker.")
+                    "again, unless it has a marker or books into a ledger.")
 Evidence = Dict[str, Tuple[Finding, str]]  # by namespace, each with its reason
 
 

@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+# labels: integration
+"""quorate ledger, the move from counters, and the import of bookings into ledgers."""
+import itertools
+import json
+import random
+import subprocess
+import unittest
+from typing import Any
+
+from client import Client
+from cluster import PATIENCE, ClusterTest, Threads, wait_until
+from operations.command import begin_command
+from traffic.payments import book, pay, read_amounts, read_entries, transact
+
+BOOKINGS = ["1;ada;-50;May;rent", "1;bob;30;May;from ada", "1;bob;20;May;heating",
+            "2;bob;-5;June;tea", "2;eve;5;June;"]
+
+
+class LedgerTest(ClusterTest):
+    cluster: Any
+    options = {"nodes": 1}
+    namespace = "bank"
+
+    def ledger(self, verb: str, name: str, *words: Any, status: int = 0) -> str:
+        return str(self.cluster.quorate("ledger", verb, f"bank/{self.prefix}{name}", *words,
+                                        status=status))
+
+    def balances(self) -> dict[str, int]:
+        return {one["key"].removeprefix(self.prefix): one["sum"]
+                for one in map(json.loads, self.ledger("list", "", "--json").splitlines())}
+
+
+class Command(LedgerTest):
+    def numbers(self, *words: str) -> list[int]:
+        lines = self.ledger("show", "ada", *words).splitlines()
+        return [int(line.split("\t")[0]) for line in lines]
+
+    def test_a_statement_is_shown_in_any_range(self) -> None:
+        pay(self.client, range(1, 13), prefix=self.prefix)
+        entries = read_entries(self.client, f"{self.prefix}ada")
+        self.assertEqual([*map(json.loads, self.ledger("show", "ada", "--json").splitlines())],
+                         entries)
+        between = "--after", entries[2]["time"], "--before", entries[8]["time"]
+        self.assertEqual(self.numbers(*between), [4, 5, 6, 7, 8])
+        self.assertEqual(self.numbers(*between, "--latest", "2"), [7, 8])
+        self.assertEqual(self.numbers("--latest", "99", "--limit", "2"), [1, 2])
+        self.assertIn("no such ledger", self.ledger("show", "nobody", status=1))
+        self.assertIn("2027-01", self.ledger("show", "ada", "--after", "May", status=1))
+
+    def test_a_follower_prints_new_entries_and_escapes_their_texts(self) -> None:
+        pay(self.client, range(1, 3), prefix=self.prefix)
+        with begin_command(self.cluster.proxies[0], "ledger", "show", f"bank/{self.prefix}bob",
+                           "--follow", "--latest", "1", "--limit", "2",
+                           stdout=subprocess.PIPE) as run:
+            assert run.stdout
+            self.assertTrue(run.stdout.readline().startswith("2\t"))
+            transact(self.client, [book(f"{self.prefix}bob", -1, value="a\tb\n\x1b[2J")], "odd")
+            self.assertRegex(run.stdout.read(), r"\A3\t\S+Z\t-1\t2\todd\ta\\tb\\n\\x1b\[2J\n\Z")
+            self.assertEqual(run.wait(30 * PATIENCE), 0)
+
+    def test_a_list_skips_the_keys_of_a_long_ledger(self) -> None:
+        pay(self.client, range(500), prefix=self.prefix)
+        transact(self.client, [book(f"{self.prefix}ada/savings", 7)])
+        self.client.put(f"{self.prefix}ada!", b"a plain key")
+        proxy, total = self.cluster.proxies[0], sum(range(500))
+        before = proxy.metric("quo_scan_keys_total")
+        self.assertEqual(self.balances(), {"ada": -total, "ada/savings": 7, "bob": total})
+        self.assertLess(proxy.metric("quo_scan_keys_total") - before, 500)
+
+    def test_trimming_and_deleting_ask_first(self) -> None:
+        pay(self.client, range(1, 9), prefix=self.prefix)
+        before = "--before", read_entries(self.client, f"{self.prefix}ada")[5]["time"]
+        self.assertIn("up to number 5", self.ledger("trim", "ada", *before, status=2))
+        self.assertIn("balance of -36", self.ledger("delete", "ada", status=2))
+        self.ledger("trim", "ada", "--before", "", "--yes", status=2)
+        self.assertEqual(len(self.numbers()), 8)
+        for says in "Trimmed", "no entries before":
+            self.assertIn(says, self.ledger("trim", "ada", *before, "--yes"))
+        self.assertEqual(self.numbers(), [6, 7, 8])
+        for says in "Deleted", "There is no ledger":
+            self.assertIn(says, self.ledger("delete", "ada", "--yes"))
+        self.assertEqual(self.cluster.quorate("ls", f"bank/{self.prefix}"),
+                         f"bank/{self.prefix}bob/\\x01ledger\n")
+        self.cluster.quorate("del", f"bank/{self.prefix}bob/\1ledger", status=1)
+        self.cluster.quorate("del", "--prefix", f"bank/{self.prefix}b")
+        self.assertEqual(self.balances(), {})
+
+
+class MovingOver(LedgerTest):
+    """The steps are those of api/docs/ledgers.md."""
+
+    def is_counter(self, client: Client, account: str) -> bool:
+        answer = client.get(account, "level=strong")
+        return bool(answer.status == 200 and answer.body != b"moved")
+
+    def pay_as_in(self, step: int, client: Client, name: str, amounts: dict[str, int]) -> None:
+        marker = {"ns": "bank", "key": f"paid/{name}", "if-none-match": "*"}
+        while True:
+            lines = [{**book(account, by), "op": "add" if step == 0 or step < 3 and
+                      self.is_counter(client, account) else "book"}
+                     for account, by in amounts.items()]
+            has_id = any(line["op"] == "book" for line in lines)
+            answer = transact(client, [{**marker, "op": "put", "value": ""} if step < 3 else
+                                       {**marker, "op": "check"}, *lines], name * has_id)
+            if answer.status == 200 or answer.status in (412, 422) and \
+                    client.get(marker["key"], "level=strong").status == 200:
+                return
+            self.assertTrue(answer.slug in ("not-a-counter", "contention") or answer.status >= 500,
+                            answer)
+
+    def test_each_payment_counts_once_in_every_step(self) -> None:
+        payments: list[tuple[str, dict[str, int]]] = []
+        steps, in_use, numbers = [0, 0, 0], [0, 0, 0], itertools.count()
+
+        def run(number: int) -> None:
+            client, draw = self.cluster.client(namespace="bank"), random.Random(number)
+            while not payers.stop.is_set():
+                in_use[number] = own = steps[number]
+                payer, payee = draw.sample(range(4 + 2 * own), 2)
+                new = f"p{next(numbers)}", {f"{self.prefix}{payer}": -7, f"{self.prefix}{payee}": 7}
+                payments.append(new)
+                for name, amounts in new, draw.choice(payments):
+                    self.pay_as_in(own, client, name, amounts)
+
+        def go_on(*programs: int) -> None:
+            """Each of three programs gets a step, since they cannot all change at once."""
+            steps[:], count = programs, len(payments)
+            wait_until(lambda: payers.problems or len(payments) > count + 30 and in_use == steps,
+                       60, "payments go on")
+
+        with (payers := Threads(run, 3)):
+            for programs in (0, 0, 0), (0, 1, 1), (1, 1, 1):
+                go_on(*programs)
+            self.ledger("move", "0", "--yes")
+            go_on(1, 1, 1)
+            self.assertRegex(self.ledger("move", "", "--prefix", "--yes"), r"\d counters moved\n")
+            self.assertEqual(self.ledger("move", "", "--prefix"), "0 counters moved\n")
+            go_on(1, 3, 3)
+            go_on(3, 3, 3)
+        wanted: dict[str, int] = {}
+        for name, amounts in payments:
+            self.pay_as_in(3, self.client, name, amounts)
+            for account, by in amounts.items():
+                wanted[account[len(self.prefix):]] = wanted.get(account[len(self.prefix):], 0) + by
+        self.assertEqual(self.balances(), wanted)
+
+    def test_a_counter_that_comes_back_is_not_moved_again(self) -> None:
+        self.client.put(f"{self.prefix}ada", b"70")
+        self.client.put(f"{self.prefix}bob", b"a name")
+        self.ledger("move", "ada", status=2)
+        self.assertIn("1 counter moved", self.ledger("move", "ada", "--yes"))
+        self.assertIn("1 moved already", self.ledger("move", "ada", "--yes"))
+        self.assertIn("holds no counter", self.ledger("move", "bob", "--yes", status=1))
+        for value in b"70", b"71":
+            self.client.put(f"{self.prefix}ada", value)
+            self.assertIn("a counter again", self.ledger("move", "ada", "--yes", status=1))
+        self.assertEqual(self.balances(), {"ada": 70})
+
+
+class Bookings(LedgerTest):
+    def load(self, rows: list[str], *words: str, status: int = 0) -> str:
+        file = self.cluster.folder / "bookings.csv"
+        file.write_text("\n".join(["booking;account;amount;month;memo", *rows, ""]))
+        return str(self.cluster.quorate(
+            "import", "bank", file, "--prefix", self.prefix, "--key-column", "account", "--add",
+            "amount", "--together", "booking", *words, status=status))
+
+    def test_a_file_books_once_in_any_order(self) -> None:
+        words = "--ledgers", "--journal", f"{self.prefix}journal"
+        self.assertIn("--journal none", self.load(BOOKINGS, "--ledgers", status=2))
+        self.load(BOOKINGS[:3], *words)
+        self.assertIn("have paid: 1 booking.", self.load(BOOKINGS[::-1], *words))
+        said = self.load([row.replace("May", "July") for row in BOOKINGS], *words, status=3)
+        self.assertIn("1 is the id of a payment with other", said)
+        self.assertEqual(self.balances(), {"ada": -50, "bob": 45, "eve": 5, "journal": 0})
+        self.assertEqual([(one["id"], one["value"])
+                          for one in read_entries(self.client, f"{self.prefix}bob")],
+                         [("1", "May from ada; May heating"), ("2", "June tea")])
+
+    def test_a_refused_booking_is_made_once_its_cause_is_gone(self) -> None:
+        words = "--ledgers", "--journal", "none", "--text", "memo"
+        transact(self.client, [book(f"{self.prefix}eve", 2**63 - 1)])
+        self.load(BOOKINGS, *words, status=1)
+        transact(self.client, [book(f"{self.prefix}eve", 1 - 2**63)])
+        self.load(BOOKINGS, *words)
+        self.assertEqual(self.balances(), {"ada": -50, "bob": 45, "eve": 5})
+        self.assertEqual(read_entries(self.client, f"{self.prefix}ada")[0]["value"], "rent")
+
+    def test_a_booking_with_an_old_marker_is_not_made_again(self) -> None:
+        words, markers = ("--ledgers", "--journal", "none"), ("--markers", f"paid/{self.prefix}")
+        self.load(BOOKINGS[:3], *markers)
+        self.assertIn("still a counter", self.load(BOOKINGS, *words, *markers, status=1))
+        self.ledger("move", "", "--prefix", "--yes")
+        self.assertIn("was a counter", self.load(BOOKINGS, *words, status=1))
+        for _ in "once", "twice":
+            self.assertIn("markers exist: 1 booking", self.load(BOOKINGS, *words, *markers))
+        self.assertEqual(read_amounts(self.client, f"{self.prefix}bob"), [50, -5])
+
+
+if __name__ == "__main__":
+    unittest.main()
