@@ -108,7 +108,7 @@ class Bank:
             # Without if_match, a mistyped account would be created.
             lines = [Line.put(NAMESPACE, keys[0], record, only_new=True),
                      Line.add(NAMESPACE, keys[1], -amount, if_match="*",
-                              min=None if payer == VAULT else 0),
+                              min=-float("inf") if payer == VAULT else 0),
                      Line.add(NAMESPACE, keys[2], amount, if_match="*"),
                      *(Line.put(NAMESPACE, key, record) for key in (
                          f"{keys[1]}/{entry}", f"{keys[2]}/{entry}", f"unsent/{payment}"))]

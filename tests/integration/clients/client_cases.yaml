@@ -81,12 +81,14 @@ arguments:
     right: [~, 0.0001, 30, 30s, !undefined ""]
     wrong: [0, -1, .nan, .inf, 1.0e+12, true, "", "30", 0s, 30 sec, 9999d]
   if_match:
-    right: [~, '"tag"', "*"]
-    wrong: ["", " ", tag, 0, false, "\"a\"\r\nX: y"]
-  only_new: &flag
+    right: ['"tag"', "*"]
+    wrong: [~, !undefined "", "", " ", tag, 0, false, "\"a\"\r\nX: y"]
+  only_new:
+    right: [false, true]
+    wrong: [~, !undefined "", "", "false", 2]
+  is_exact: &flag
     right: [~, false, true]
     wrong: ["", "false", 2]
-  is_exact: *flag
   initial: *flag
   fallback:
     right: [~, [], $url, [$url]]
@@ -108,8 +110,8 @@ arguments:
     right: [~, 0, 'a "b" \ c']
     wrong: ["", true, 1.5, ü, "a\nb", !times [256, a], [a]]
   marker:
-    right: [~, paid/1, !hex ff]
-    wrong: ["", 5, [a]]
+    right: [paid/1, !hex ff]
+    wrong: [~, !undefined "", "", 5, [a]]
   marker_namespace: &needs_marker
     right: [~]
     wrong: [bank]
@@ -119,11 +121,13 @@ arguments:
     wrong: [true, []]
   by:
     right: [1, 0, -9223372036854775808, "5"]
-    wrong: [~, "", 1.5, .nan, 1.0e+18, true, 9223372036854775808, [1]]
-  min: &bound
-    right: [~, 0]
-    wrong: ["", 0.5, -.inf, false, -9223372036854775809]
-  max: *bound
+    wrong: [~, !undefined "", "", 1.5, .nan, 1.0e+18, true, 9223372036854775808, [1]]
+  min:
+    right: [-.inf, 0]
+    wrong: [~, !undefined "", "", 0.5, .inf, false, -9223372036854775809]
+  max:
+    right: [.inf, 0]
+    wrong: [~, !undefined "", -.inf]
   id:
     right: [!times [32, a], !times [64, a]]
     wrong: [~, "", 5, ../x]
@@ -140,6 +144,9 @@ arguments:
     right: [~, !times [64, a]]
     wrong: ["", 0, yesterday]
   after: *place
+  before of delete_timeline:
+    right: [!times [64, a]]
+    wrong: [~, !undefined "", "", yesterday]
   after of keys: &start
     right: [~, "", k, !hex ff00]
     wrong: [0, [k], "\ud800"]
@@ -154,8 +161,8 @@ arguments:
     wrong: [~, x]
   entry_id: *place
   keep:
-    right: [~, 0, 20]
-    wrong: [-1, 1.5, "", true]
+    right: [0, 20]
+    wrong: [~, !undefined "", -1, 1.5, "", true]
   limit:
     right: [~, 1, 1000000]
     wrong: [0, -1, 1.5, "", true]
@@ -164,7 +171,9 @@ arguments:
     wrong: [~, ada, {a: 1}, [""], [5], [~], [!times [1025, a]], !joined [!each [300, $i], [""]]]
   lines:
     right: [[&line {op: add, ns: bank, key: k, by: 1}], !iterator [*line]]
-    wrong: [~, "", *line, [~], [text], [{<<: *line, by: .nan}], [{op: put, ns: bank, key: k, value: !hex 00, base64: AA==}]]
+    wrong: [~, "", *line, [~], [text], [{<<: *line, by: .nan}], [{op: put, ns: bank, key: k, value: !hex 00, base64: AA==}],
+            [{<<: *line, by: !undefined ""}], [{<<: *line, min: ~}], [{<<: *line, if-match: !undefined ""}],
+            [{op: delete-timeline, ns: social, key: k, before: !undefined ""}]]
   misspelt:
     wrong: [1, ~]
 

@@ -399,7 +399,7 @@ export class Lease {
     // Requests
 
     #deletion(key, ifMatch) {
-        return Line.delete(this.#namespace, keyOf(key), { ifMatch });
+        return Line.delete(this.#namespace, keyOf(key), ifMatch ? { ifMatch } : {});
     }
 
     /* A patch appends a new member, leaves a known one in its place, and removes a null. */
@@ -412,7 +412,7 @@ export class Lease {
     /* Returns a line that replaces the value with this ETag, or else no value. */
     #put(key, ifMatch) {
         return Line.put(this.#namespace, keyOf(key), this.#name,
-            { ttl: key === this.#fence ? 'none' : this.#ttl, ifMatch, onlyNew: !ifMatch });
+            { ttl: key === this.#fence ? 'none' : this.#ttl, ...ifMatch ? { ifMatch } : { onlyNew: true } });
     }
 
     #checkOfFence() {

@@ -2,13 +2,15 @@
 from __future__ import annotations
 
 import json
+import math
 import numbers
 import re
 import urllib.parse
 import uuid
 from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Tuple, Union
 
-from .limits import DURATIONS, ELEMENT_BYTES, Key, LEVELS, PAGE, PARAMETERS, UNITS, _Ask, _T
+from .limits import (DURATIONS, ELEMENT_BYTES, Key, LEFT_OUT, LEVELS, PAGE, PARAMETERS, UNITS, _Ask,
+                     _T)
 
 UNRESERVED = re.compile("[A-Za-z0-9_.~-]*")  # a URL can have such a text as it is
 PLAIN_NAME = re.compile("[A-Za-z0-9_-]+")  # such a namespace needs no other check
@@ -79,6 +81,15 @@ def _timeout(seconds: Any) -> float:
     raise kind(f"timeout is {_shown(seconds)}, it should be a number of seconds above 0")
 
 
+def _is_given(name: str, guard: object) -> bool:
+    """A guard that is None is most likely a mistake, and dropping it could pay twice or delete."""
+    if guard is None:
+        instead = {"min": ", or be -math.inf", "max": ", or be math.inf"}.get(name, "")
+        raise TypeError(f"{name} is None. If you mean to do without it, it should be left "
+                        f"out{instead}")
+    return guard is not LEFT_OUT
+
+
 def _flag(name: str, value: object) -> Optional[bool]:
     if value is not None and value not in (False, True):
         raise TypeError(f"{name} is {_shown(value)}, it should be True or False")
@@ -100,8 +111,10 @@ def _limit(limit: object) -> Optional[int]:
     return None if limit is None else _amount("limit", limit)
 
 
-def _addition(by: int, least: Optional[int], most: Optional[int]) -> Dict[str, int]:
-    bounds = {name: bound for name, bound in (("min", least), ("max", most)) if bound is not None}
+def _addition(by: int, least: float, most: float) -> Dict[str, int]:
+    bounds = {name: bound for name, bound, endless in (("min", least, -math.inf),
+                                                       ("max", most, math.inf))
+              if _is_given(name, bound) and bound != endless}
     return {name: _amount(name, amount) for name, amount in {"by": by, **bounds}.items()}
 
 
@@ -247,14 +260,16 @@ def _patch(document: object) -> bytes:
     return _json(document)
 
 
-def _condition(if_match: Optional[str], only_new: object) -> Dict[str, str]:
-    headers = {"If-None-Match": "*"} if _flag("only_new", only_new) else {}
-    if if_match is None:
+def _condition(if_match: str, only_new: object) -> Dict[str, str]:
+    is_new = only_new is not False and _is_given("only_new", only_new) and \
+        _flag("only_new", only_new)
+    headers = {"If-None-Match": "*"} if is_new else {}
+    if not _is_given("if_match", if_match):
         return headers
     if headers:
         raise ValueError("if_match needs a value, and only_new that there is none: give only one")
     return {"If-Match": _matching("if_match", if_match, r' *(\*|(W/)?"[ -~]+") *',
-                                  "an ETag with its quotes, or None for no condition")}
+                                  "an ETag with its quotes, or left out for no condition")}
 
 
 def _json(document: object) -> bytes:

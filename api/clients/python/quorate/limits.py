@@ -1,7 +1,7 @@
 """The limits and terms that several modules share."""
 from __future__ import annotations
 
-from typing import Dict, Optional, Tuple, TypeVar, Union
+from typing import Any, Dict, Optional, Tuple, TypeVar, Union
 
 TIMEOUT = 10.0  # seconds for one call, with all attempts
 CONNECT_SECONDS = 2.0  # after this time another proxy is tried
@@ -25,6 +25,15 @@ PARAMETERS = {"r": "=[1-9][0-9]{0,2}", "w": "=[1-9][0-9]{0,2}", "dw": "=[0-9]{1,
               "within": "=.+", "timeout": "=.+", "max-stale": "=.+",
               "not-before": "=.+", "not-after": "=.+"}
 PATCH_TYPE = {"Content-Type": "application/merge-patch+json"}
+
+
+class _LeftOut:
+    def __repr__(self) -> str:
+        return "<left out>"
+
+
+# This is the default of each guard, so that a None which is passed by mistake can be refused.
+LEFT_OUT: Any = _LeftOut()
 
 Key = Union[str, bytes]
 _Ask = Dict[str, str]  # a level and its parameters, as in a query; durations in milliseconds

@@ -8,9 +8,10 @@ import re
 from typing import Any, Dict, List, Mapping, Optional, Union
 
 from .answers import _seconds_left
-from .arguments import _addition, _bytes, _condition, _content, _json, _patch, _shown, _ttl
+from .arguments import (_addition, _bytes, _condition, _content, _is_given, _json, _patch, _shown,
+                        _ttl)
 from .errors import DECISIONS, MISTAKES, PASSING, _is_decision, _is_passing, _slug
-from .limits import Key, PARAMETERS, PATCH_TYPE, _Name
+from .limits import Key, LEFT_OUT, PARAMETERS, PATCH_TYPE, _Name
 from .requests import _about
 from .results import Value, _receipt
 from .stamps import _other_key
@@ -24,6 +25,7 @@ COLLECTIONS = {**dict.fromkeys(("append", "entries", "entry", "delete-entry", "d
 # Lines with one of these operations may overtake others with the same operation, unless they have a
 # condition or a bound.
 COMMUTING = {"add", "append", "add-elements", "remove-elements"}
+GUARDS = {"if-match", "if-none-match", "by", "min", "max", "keep"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,34 +50,34 @@ class Line:
     @classmethod
     def put(cls, namespace: str, key: Key, value: Union[bytes, str], *,
             content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
-            if_match: Optional[str] = None, only_new: bool = False,
+            if_match: str = LEFT_OUT, only_new: bool = False,
             idempotency_key: Optional[str] = None) -> Line:
         body, headers = _content(value, content_type)
         return cls("put", namespace, key, {"value": body, **headers, **_ttl(ttl),
                                            **_line_guards(if_match, only_new, idempotency_key)})
 
     @classmethod
-    def delete(cls, namespace: str, key: Key, *, if_match: Optional[str] = None,
+    def delete(cls, namespace: str, key: Key, *, if_match: str = LEFT_OUT,
                idempotency_key: Optional[str] = None) -> Line:
         return cls("delete", namespace, key, _line_guards(if_match, False, idempotency_key))
 
     @classmethod
     def patch(cls, namespace: str, key: Key, document: Any, *, ttl: Union[float, str, None] = None,
-              if_match: Optional[str] = None, only_new: bool = False,
+              if_match: str = LEFT_OUT, only_new: bool = False,
               idempotency_key: Optional[str] = None) -> Line:
         return cls("patch", namespace, key, {"value": _patch(document), **PATCH_TYPE, **_ttl(ttl),
                                              **_line_guards(if_match, only_new, idempotency_key)})
 
     @classmethod
-    def add(cls, namespace: str, name: Key, by: int = 1, *, min: Optional[int] = None,
-            max: Optional[int] = None, ttl: Union[float, str, None] = None,
-            if_match: Optional[str] = None, idempotency_key: Optional[str] = None) -> Line:
+    def add(cls, namespace: str, name: Key, by: int = 1, *, min: float = LEFT_OUT,
+            max: float = LEFT_OUT, ttl: Union[float, str, None] = None,
+            if_match: str = LEFT_OUT, idempotency_key: Optional[str] = None) -> Line:
         """With if_match="*", a counter that does not exist is refused instead of created."""
         return cls("add", namespace, name, {**_addition(by, min, max), **_ttl(ttl),
                                             **_line_guards(if_match, False, idempotency_key)})
 
     @classmethod
-    def check(cls, namespace: str, key: Key, *, if_match: Optional[str] = None,
+    def check(cls, namespace: str, key: Key, *, if_match: str = LEFT_OUT,
               only_new: bool = False) -> Line:
         """Makes the transaction depend on a key that it does not write."""
         if not (condition := _condition(if_match, only_new)):
@@ -161,7 +163,7 @@ class _Line:
         return _is_passing(answer["status"], slug) and not (self.is_once and self.doubt)
 
 
-def _line_guards(if_match: Optional[str], only_new: object, key: Optional[str]) -> Dict[str, str]:
+def _line_guards(if_match: str, only_new: object, key: Optional[str]) -> Dict[str, str]:
     return {**_condition(if_match, only_new), **({} if key is None else {"idempotency-key": key})}
 
 
@@ -177,7 +179,9 @@ def _members_of(line: AnyLine) -> Mapping[str, Any]:
 
 def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
     """Returns a copy of a batch line in which bytes are encoded as base64."""
-    # With both spellings of the key, a proxy would take a condition of None for no condition.
+    for name, member in line.items():
+        if name in GUARDS or name == "before" and line.get("op") == "delete-timeline":
+            _is_given(name, member)
     ready = {name: member for name, member in line.items()
              if member is not None or name not in ("key", "key-base64")}
     key = ready.get("key")

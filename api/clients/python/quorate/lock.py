@@ -16,7 +16,7 @@ from .batches import TRANSACTION_LINES, _batch, _transact
 from .call import _Call, _Stopped, _new_key
 from .errors import (ConditionFailed, LockLost, NotApplied, NotFound, QuorateError, _error,
                      _is_passing, _recast, _slug)
-from .limits import Key, PAUSE_MAX, PAUSE_MIN, WAIT_SECONDS
+from .limits import Key, LEFT_OUT, PAUSE_MAX, PAUSE_MIN, WAIT_SECONDS
 from .lines import AnyLine, Line, _Line, _members_of, _result_of_line
 from .markers import _with_marker
 from .requests import _about
@@ -72,7 +72,7 @@ class _Lease:
         self.is_held = self.is_over = False
         self.error: Optional[LockLost] = None
 
-    def transaction(self, lines: Iterable[AnyLine], marker: Optional[Key],
+    def transaction(self, lines: Iterable[AnyLine], marker: Key,
                     marker_namespace: Optional[str], marker_terms: Optional[Key],
                     idempotency_key: Optional[str], timeout: Optional[float],
                     on_receipt: OnReceipt) -> List[Any]:
@@ -206,8 +206,8 @@ class _Lease:
         if self.stop.is_set():
             raise _Stopped()
         lines = [Line.put(self._namespace, self._key, self._name, ttl=self._ttl, only_new=True),
-                 Line.put(self._namespace, self._fence, self._name, ttl="none", if_match=old_fence,
-                          only_new=not old_fence)]
+                 Line.put(self._namespace, self._fence, self._name, ttl="none",
+                          if_match=old_fence or LEFT_OUT, only_new=not old_fence)]
         if needs_empty_queue:
             lines.append(Line.check(self._namespace, self._order, only_new=True))
         call, self._renewed = self._call("take", self._timeout), time.monotonic()
@@ -421,7 +421,7 @@ class _Lease:
         return b"%b.%b" % (self._queue, waiter.encode())
 
     def _deletion(self, key: bytes, etag: Optional[str]) -> Line:
-        return Line.delete(self._namespace, key, if_match=etag)
+        return Line.delete(self._namespace, key, if_match=etag or LEFT_OUT)
 
     def _change_of_order(self, own: Optional[int]) -> AnyLine:
         """A patch appends a new member, leaves a known one in its place, and removes a null."""
@@ -486,7 +486,7 @@ class Lock:
         """Says why the lock was lost, once `lost` is set."""
         return self._lease.error
 
-    def transaction(self, lines: Iterable[AnyLine], *, marker: Optional[Key] = None,
+    def transaction(self, lines: Iterable[AnyLine], *, marker: Key = LEFT_OUT,
                     marker_namespace: Optional[str] = None, marker_terms: Optional[Key] = None,
                     idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
                     on_receipt: OnReceipt = None) -> List[Any]:

@@ -8,7 +8,7 @@ import time
 from typing import Callable, Iterator, Optional, Tuple, Union
 
 from .answers import _value
-from .arguments import _condition, _content, _matching, _shown, _ttl
+from .arguments import _content, _matching, _shown, _ttl
 from .call import _Call, _new_key
 from .errors import ConditionFailed, NotApplied, NotFound, QuorateError, _error, _note_if_cancelled
 from .limits import Key
@@ -62,7 +62,7 @@ def _update(sender: _Sender, namespace: str, key: Key,
                                  if old and content_type is None else content_type)
         query = _ttl(ttl if ttl is not None or not old else
                      max(old.ttl - (time.monotonic() - began), 0.001) if old.ttl else "none")
-        headers.update(_condition(old.etag if old else None, not old))
+        headers.update({"If-Match": old.etag} if old else {"If-None-Match": "*"})
         call.key = f"{name}/{turn}"
         with _failing_as_update(call, name):
             try:
