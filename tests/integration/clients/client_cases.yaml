@@ -174,6 +174,29 @@ arguments:
     wrong: [~, "", *line, [~], [text], [{<<: *line, by: .nan}], [{op: put, ns: bank, key: k, value: !hex 00, base64: AA==}],
             [{<<: *line, by: !undefined ""}], [{<<: *line, min: ~}], [{<<: *line, if-match: !undefined ""}],
             [{op: delete-timeline, ns: social, key: k, before: !undefined ""}]]
+  id of transaction: &needs_a_booking
+    wrong: [~, !undefined "", "", order-1]
+  old_marker: *needs_a_booking
+  after of statement: &time
+    right: [~, 2027-01, "2027-01-31T12:00:00.000000Z"]
+    wrong: ["", 5, yesterday]
+  before of statement: *time
+  after of bookings: *time
+  before of bookings: *time
+  before of trim_ledger:
+    right: [2027-01]
+    wrong: [~, !undefined "", ""]
+  order of statement: &direction
+    right: [~, asc, desc]
+    wrong: ["", key]
+  order of bookings: *direction
+  wait:
+    right: [~, 0, 0.5]
+    wrong: [-1, "5", .nan]
+  cursor of process_journal: *key
+  handler:
+    right: [!function ""]
+    wrong: [~, x]
   misspelt:
     wrong: [1, ~]
 
@@ -541,7 +564,7 @@ cases:
     - {transaction: [[{op: put, ns: bank, key: $k, key-base64: ~, value: new, if-match: ~}]], raises: NotApplied,
        error: {slug: bad-body, detail: !matches is null}}
     - {batch: [[{op: put, ns: bank, key: $k, key-base64: ~, value: new, session-token: ~},
-                {op: add, ns: bank, key: ~, key-base64: bnVsbA==, by: -1, min: ~},
+                {op: add, ns: bank, key: ~, key-base64: bnVsbA==, by: -1},
                 {op: get, ns: bank, key: $k, key-base64: ~}]],
        gives: [{status: 400}, {status: 400}, {value: old}]}
 

@@ -34,8 +34,8 @@ quorate: Any = importlib.import_module("quorate")
 
 NODE = shutil.which("node")
 GENERATORS = {"keys", "items", "entries", "elements", "follow", "follow_prefix", "follow_timeline",
-              "follow_changes", "merged_entries"}
-IN_SECONDS = {"timeout", "ttl"}
+              "follow_changes", "merged_entries", "bookings"}
+IN_SECONDS = {"timeout", "ttl", "wait"}
 FACTS = ("slug", "status", "outcome", "title", "detail", "remedy")
 UNDEFINED = {"$undefined": True}
 Reply = dict[str, Any]
@@ -303,6 +303,11 @@ def _from_json(members: dict[str, Any]) -> Any:
         return base64.b64decode(members["$bytes"])
     if "$bigint" in members:
         return int(members["$bigint"])
+    if "$results" in members:
+        return quorate.Results(*members["$results"])
+    for kind in quorate.Booking, quorate.Statement:
+        if members.keys() == {field.name for field in dataclasses.fields(kind)}:
+            return kind(**members)
     if of := members.get("$value"):
         value = quorate.Value(of["bytes"], of["etag"], of["contentType"], _seconds(of["ttl"]),
                               of.get("receipt"))

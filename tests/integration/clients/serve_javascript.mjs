@@ -42,6 +42,8 @@ function pack(name, value) {
         return { $bigint: String(value) };
     if (value instanceof Uint8Array)
         return { $bytes: btoa(Array.from(value, (byte) => String.fromCharCode(byte)).join('')) };
+    if (Array.isArray(value) && 'wasMadeBefore' in value)
+        return { $results: [[...value], value.wasMadeBefore] };
     if (value instanceof Value)
         return { $value: { ...value, receipt: value.receipt } };
     if (value instanceof AbortSignal)

@@ -13,6 +13,7 @@ from crossings.row import JOB_KEY, Audit, Row
 WITHOUT_ROW = {
     "close": "it sends nothing",
     "get counter has_element": "each is one read of one name, and the rows look with them",
+    "balance": "it is a statement of one entry",
     "keys elements merged_entries": "they page as items and entries do, and claim no one moment",
 }
 
@@ -196,6 +197,102 @@ class PaymentUnderALock(Payment):
     def call(self, q: Any, **again: Any) -> None:
         with q.lock("locks", self.name, ttl=600) as lock:
             lock.transaction(self.lines(), marker=f"{self.name}/paid")
+
+
+# Ledgers
+
+class LedgerPayment(Payment):
+    needs_ledgers = True
+
+    def book(self, q: Any, amount: int) -> None:
+        q.transaction([{"op": "book", "ns": "bank", "key": self.accounts[0], "by": amount}],
+                      id=f"deposit {amount}")
+
+    def prepare(self, q: Any) -> None:
+        self.book(q, self.funds)
+
+    def lines(self) -> list[dict[str, Any]]:
+        return [{**line, "op": "book"} for line in super().lines()]
+
+    def call(self, q: Any, **again: Any) -> None:
+        q.transaction(self.lines(), id="rent")
+
+    def oppose(self, q: Any) -> None:
+        self.book(q, 100)
+
+    def look(self, q: Any) -> Any:
+        return [q.balance("bank", name) for name in self.accounts[:2]]
+
+
+class UncoveredLedgerPayment(LedgerPayment):
+    funds, states = UncoveredPayment.funds, UncoveredPayment.states
+
+
+class LedgerPaymentUnderALock(LedgerPayment):
+    modes = PaymentUnderALock.modes
+
+    def call(self, q: Any, **again: Any) -> None:
+        with q.lock("locks", self.name, ttl=600) as lock:
+            lock.transaction(self.lines(), id="rent")
+
+
+class LedgerStatement(LedgerPayment):
+    modes, states = Audit.modes, {"": 90, "C": 90, "O": 190, "CO": 190}
+
+    def call(self, q: Any, **again: Any) -> None:
+        page = q.statement("bank", self.accounts[0])
+        assert page.balance == sum(entry.amount for entry in page.entries), page
+        assert [one.balance for one in q.bookings("bank", self.accounts[0])] in ([90], [90, 190])
+
+    def look(self, q: Any) -> Any:
+        return q.balance("bank", self.accounts[0])
+
+
+class JournalWorker(LedgerPayment):
+    """It adds up the entries, and may or may not see that of the opposite."""
+
+    states = {"": 0, "C": 90, "O": 0, "CO": 90, "OC": 190}
+
+    def call(self, q: Any, **again: Any) -> None:
+        q.process_journal("bank", self.accounts[0], self.accounts[1], Function(lambda entry: [
+            {"op": "add", "ns": "bank", "key": self.accounts[2], "by": entry.amount}]))
+
+    def look(self, q: Any) -> Any:
+        return q.counter("bank", self.accounts[2])
+
+
+class TrimLedger(LedgerPayment):
+    """Its state is the balance and the amounts, after the first payment has been repeated."""
+
+    has_marker, is_repeatable = False, True
+    states = {"": [91, 90, 1], "C": [91, 1], "O": [191, 90, 1, 100], "CO": [191, 1, 100]}
+
+    def prepare(self, q: Any) -> None:
+        super().prepare(q)
+        self.book(q, 1)
+        self.time = q.statement("bank", self.accounts[0]).entries[-1].time
+
+    def call(self, q: Any, **again: Any) -> None:
+        q.trim_ledger("bank", self.accounts[0], self.time)
+
+    def look(self, q: Any) -> Any:
+        self.book(q, self.funds)
+        page = q.statement("bank", self.accounts[0])
+        return [page.balance, *(entry.amount for entry in page.entries)]
+
+
+class DeleteLedger(LedgerStatement):
+    has_marker, is_repeatable, modes = False, True, Row.modes
+    states = {"": 90, "C": 0, "O": 190, "CO": 100, "OC": 0}
+
+    def call(self, q: Any, **again: Any) -> None:
+        q.delete_ledger("bank", self.accounts[0])
+
+    def oppose(self, q: Any) -> None:
+        try:
+            super().oppose(q)
+        except quorate.NotApplied as error:
+            assert error.slug == "ledger-being-deleted", error
 
 
 # Posts

@@ -170,6 +170,8 @@ def a_rolling_restart(table: Table) -> None:
     told to stop."""
     (_, second, third), proxy = table.cluster.nodes, table.cluster.proxies[0]
     table.is_orderly = True
+    # Only the first booking of a cluster needs all nodes.
+    table.direct.transaction([{"op": "book", "ns": "locks", "key": "first"}], id="first")
     third.terminate()
     table.prepare(*LATE)
     second.terminate()
@@ -208,6 +210,7 @@ def the_last_release(table: Table) -> None:
     old.terminate()
     old.programs = releases.build(releases.LAST)
     old.start()
+    table.steps = {pair: steps for pair, steps in table.steps.items() if not pair[0].needs_ledgers}
     table.is_orderly = table.relay.takes_turns = True
     table.prepare(*LATE)
     table.hold()

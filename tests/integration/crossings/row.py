@@ -25,6 +25,7 @@ class Row:
     takes_key = False  # call() passes `again` on, to continue a write with its idempotency key.
     is_repeatable = False  # The manual says to repeat it after OutcomeUnknown, without a key.
     has_marker = False  # It is repeated as it is, and takes effect once.
+    needs_ledgers = False  # No proxy of 0.10.0 can serve beside it.
     is_local = False  # It works in a region that is cut off.
 
     def __init__(self, name: str, table: Any) -> None:

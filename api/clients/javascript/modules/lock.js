@@ -7,8 +7,9 @@ import { ConditionFailed, NotApplied, QuorateError, errorOf, isPassing, recast, 
     unlessNotFound } from './errors.js';
 import { PAUSE_MAX, PAUSE_MIN, WAIT_SECONDS } from './limits.js';
 import { Line, MEMBERS, SentLine, linesOfTransaction, resultOfLine } from './lines.js';
-import { TRANSACTION, withMarker } from './markers.js';
+import { TRANSACTION, sendOnce } from './payments.js';
 import { about, aboutListed } from './requests.js';
+import { resultsOf } from './results.js';
 import { kindOf, sleepInBackground } from './waits.js';
 
 export const LOCK_TTL = 10000;
@@ -83,7 +84,7 @@ export class Lease {
 
     async transaction(lines, options) {
         const call = new Call(options, TRANSACTION, this.#cluster.timeout);
-        return withMarker(this.#sender, lines, call, (whole) => this.#fenced(whole, call));
+        return sendOnce(this.#sender, lines, call, (whole) => this.#fenced(whole, call));
     }
 
     /* The proxy remembers a former holder's refusal under its Idempotency-Key. So every holder that
@@ -92,7 +93,7 @@ export class Lease {
         const given = linesOfTransaction(lines), start = `${encode(this.#namespace)}/kv/`;
         for (const line of given) {
             const sent = new SentLine(MEMBERS.get(line) ?? line), record = sent.record();
-            if (sent.members.op === 'check')
+            if (['check', 'book'].includes(sent.members.op))
                 continue;
             if (record === start + this.#key || record === start + this.#fence ||
                 record.startsWith(start + this.#queue))
@@ -102,7 +103,8 @@ export class Lease {
         const check = { ...MEMBERS.get(this.#checkOfFence()), prefer: 'check=fence' }, ownKey = call.key;
         for (let number = 2; ; number++) {
             try {
-                return (await transact(this.#sender, [...given, check], call)).slice(0, -1);
+                const results = await transact(this.#sender, [...given, check], call);
+                return resultsOf(results.slice(0, -1), results.wasMadeBefore);
             } catch (error) {
                 if (!(error instanceof QuorateError))
                     throw error;
@@ -114,6 +116,8 @@ export class Lease {
                         'repeated the earlier one with success.');
                 }
                 if (!(error instanceof ConditionFailed && error.failedLine === check))
+                    throw error;
+                if (call.payment && error.isReplayed) // A payment counts its keys itself.
                     throw error;
                 if (!(ownKey && (error.isReplayed || error.etag === this.token)))
                     throw this.#lose('It has been released, or somebody else has taken it.', error);

@@ -93,6 +93,12 @@ export function numberOf(text) {
     return Number.isSafeInteger(number) ? number : BigInt(text);
 }
 
+/** The member is not enumerable, so that the results still equal a plain array.
+ *  @returns {any} */
+export function resultsOf(results, wasMadeBefore) {
+    return Object.defineProperty(results, 'wasMadeBefore', { value: wasMadeBefore });
+}
+
 /* Returns what a receipt takes from the other headers of its answer. */
 export function traceOf({ headers }) {
     return { requestId: headers.get('Request-Id') || null, timing: headers.get('Server-Timing') ?? null };

@@ -12,7 +12,7 @@ argument that makes no sense raises TypeError or ValueError before anything is s
 
 The cluster remembers a write for its namespace's idempotency_retention, ten minutes by default, or
 for a day if it is a transaction. After that, the idempotency_key of an error raises OutcomeUnknown,
-and a key of your own counts as new. A transaction with a marker can be repeated at any time.
+and a key of your own counts as new. One with an id or a marker can be repeated at any time.
 
 An object may be used by several threads, and after fork(). Its threads are one session: at level
 "session" they read what any of them wrote, through any proxy. session() gives each user of an
@@ -20,14 +20,15 @@ application a session of their own. AsyncQuorate has the same methods for asynci
 """
 from .client import Quorate, Session
 from .errors import (ConditionFailed, LevelNotReached, LockLost, MarkerConflict, NotApplied,
-                     NotFound, OutcomeUnknown, PositionTooOld, QuorateError)
+                     NotFound, OutcomeUnknown, PaymentIdReused, PositionTooOld, QuorateError)
 from .following import Follower
 from .lines import Line
 from .lock import Lock
-from .results import Change, Changes, Entry, Receipt, Value
+from .results import Booking, Change, Changes, Entry, Receipt, Results, Statement, Value
 from .tasks import AsyncFollower, AsyncLock, AsyncQuorate, AsyncSession
 
-__all__ = ["AsyncFollower", "AsyncLock", "AsyncQuorate", "AsyncSession", "Change", "Changes",
-           "ConditionFailed", "Entry", "Follower", "LevelNotReached", "Line", "Lock", "LockLost",
-           "MarkerConflict", "NotApplied", "NotFound", "OutcomeUnknown", "PositionTooOld",
-           "Quorate", "QuorateError", "Receipt", "Session", "Value"]
+__all__ = ["AsyncFollower", "AsyncLock", "AsyncQuorate", "AsyncSession", "Booking", "Change",
+           "Changes", "ConditionFailed", "Entry", "Follower", "LevelNotReached", "Line", "Lock",
+           "LockLost", "MarkerConflict", "NotApplied", "NotFound", "OutcomeUnknown",
+           "PaymentIdReused", "PositionTooOld", "Quorate", "QuorateError", "Receipt", "Results",
+           "Session", "Statement", "Value"]

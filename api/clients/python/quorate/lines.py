@@ -8,15 +8,15 @@ import re
 from typing import Any, Dict, List, Mapping, Optional, Union
 
 from .answers import _seconds_left
-from .arguments import (_addition, _bytes, _condition, _content, _is_given, _json, _patch, _shown,
-                        _ttl)
+from .arguments import (_addition, _bytes, _condition, _content, _is_given, _json, _matching,
+                        _patch, _shown, _ttl)
 from .errors import DECISIONS, MISTAKES, PASSING, _is_decision, _is_passing, _slug
 from .limits import Key, LEFT_OUT, PARAMETERS, PATCH_TYPE, _Name
 from .requests import _about
 from .results import Value, _receipt
 from .stamps import _other_key
 
-READS = {"get", "entries", "entry", "elements", "counter"}  # lines of a batch that change nothing
+READS = {"get", "entries", "entry", "elements", "counter", "statement"}  # these change nothing
 # A timeline, a set and a key of the same name are different things.
 COLLECTIONS = {**dict.fromkeys(("append", "entries", "entry", "delete-entry", "delete-timeline"),
                                "timeline"),
@@ -75,6 +75,16 @@ class Line:
         """With if_match="*", a counter that does not exist is refused instead of created."""
         return cls("add", namespace, name, {**_addition(by, min, max), **_ttl(ttl),
                                             **_line_guards(if_match, False, idempotency_key)})
+
+    @classmethod
+    def book(cls, namespace: str, name: Key, by: int, *, text: Optional[str] = None,
+             min: float = LEFT_OUT, max: float = LEFT_OUT, if_match: str = LEFT_OUT) -> Line:
+        """Adds to a ledger's balance, appends an entry with the text, and gives the new balance.
+        The transaction needs an `id`. With if_match="*", a ledger that does not exist is refused
+        instead of created."""
+        entry = {} if text is None else {"value": _matching("text", text, "(?s).*", "a text")}
+        return cls("book", namespace, name,
+                   {**_addition(by, min, max), **entry, **_condition(if_match, False)})
 
     @classmethod
     def check(cls, namespace: str, key: Key, *, if_match: str = LEFT_OUT,
@@ -200,7 +210,7 @@ def _result_of_line(line: AnyLine, answer: Dict[str, Any],
                     headers: Optional[Dict[str, str]] = None) -> Any:
     if not isinstance(line, Line):
         return answer
-    if line.op == "add":
+    if line.op in ("add", "book"):
         return answer.get("document", {}).get("value")
     if line.op != "get" or answer["status"] != 200:
         return answer.get("etag") if line.op in ("put", "patch") else None

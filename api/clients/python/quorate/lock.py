@@ -18,9 +18,9 @@ from .errors import (ConditionFailed, LockLost, NotApplied, NotFound, QuorateErr
                      _is_passing, _recast, _slug)
 from .limits import Key, LEFT_OUT, PAUSE_MAX, PAUSE_MIN, WAIT_SECONDS
 from .lines import AnyLine, Line, _Line, _members_of, _result_of_line
-from .markers import _with_marker
+from .payments import _once
 from .requests import _about
-from .results import OnReceipt, Value
+from .results import OnReceipt, Results, Value
 from .sender import _Sender
 from .waits import _Flag, _waits
 
@@ -72,21 +72,21 @@ class _Lease:
         self.is_held = self.is_over = False
         self.error: Optional[LockLost] = None
 
-    def transaction(self, lines: Iterable[AnyLine], marker: Key,
+    def transaction(self, lines: Iterable[AnyLine], id: str, old_marker: Key, marker: Key,
                     marker_namespace: Optional[str], marker_terms: Optional[Key],
                     idempotency_key: Optional[str], timeout: Optional[float],
-                    on_receipt: OnReceipt) -> List[Any]:
+                    on_receipt: OnReceipt) -> Results:
         call = self._sender.begin(timeout, on_receipt, idempotency_key)
-        return _with_marker(self._sender, lines, marker, marker_namespace, marker_terms, call,
-                            lambda whole: self._fenced(whole, call))
+        return _once(self._sender, lines, id, old_marker, marker, marker_namespace, marker_terms,
+                     call, lambda whole: self._fenced(whole, call))
 
-    def _fenced(self, lines: Iterable[AnyLine], call: _Call) -> List[Any]:
+    def _fenced(self, lines: Iterable[AnyLine], call: _Call) -> Results:
         """The proxy remembers a former holder's refusal under its Idempotency-Key. So every holder
         that meets one goes on with the same next key, and at most one of those takes effect."""
         given = list(itertools.islice(_several("lines", lines), TRANSACTION_LINES))
         for line in map(_Line, given):
             namespace, _, key = line.record()
-            if line.operation != "check" and namespace == self._namespace and \
+            if line.operation not in ("check", "book") and namespace == self._namespace and \
                     (key in (self._key, self._fence) or key.startswith(self._queue)):
                 raise ValueError(f"a line has the key {_shown(key)}, which the lock itself uses: "
                                  "the lock should have another name than the data")
@@ -95,7 +95,8 @@ class _Lease:
         own_key, number = call.key, 1
         while True:
             try:
-                return _transact(self._sender, [*given, check], call)[:-1]
+                results = _transact(self._sender, [*given, check], call)
+                return Results(results[:-1], results.was_made_before)
             except QuorateError as last:
                 error = last
             error.idempotency_key = own_key or error.idempotency_key
@@ -105,6 +106,8 @@ class _Lease:
                 raise _recast(error, error.outcome, " But a later holder of the lock may have "
                                                     "repeated the earlier one with success.")
             if not (isinstance(error, ConditionFailed) and error.failed_line is check):
+                raise error
+            if call.payment and error._is_replayed:  # A payment counts its keys itself.
                 raise error
             if not (own_key and (error._is_replayed or error.etag == self.token)):
                 raise self._lose("It has been released, or somebody else has taken it.")
@@ -486,11 +489,12 @@ class Lock:
         """Says why the lock was lost, once `lost` is set."""
         return self._lease.error
 
-    def transaction(self, lines: Iterable[AnyLine], *, marker: Key = LEFT_OUT,
+    def transaction(self, lines: Iterable[AnyLine], *, id: str = LEFT_OUT,
+                    old_marker: Key = LEFT_OUT, marker: Key = LEFT_OUT,
                     marker_namespace: Optional[str] = None, marker_terms: Optional[Key] = None,
                     idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
-                    on_receipt: OnReceipt = None) -> List[Any]:
+                    on_receipt: OnReceipt = None) -> Results:
         """Like Quorate.transaction(), with one key less. Raises LockLost, and changes nothing, if
         somebody else has taken the lock since. Any later holder can repeat the call."""
-        return self._lease.transaction(lines, marker, marker_namespace, marker_terms,
-                                       idempotency_key, timeout, on_receipt)
+        return self._lease.transaction(lines, id, old_marker, marker, marker_namespace,
+                                       marker_terms, idempotency_key, timeout, on_receipt)

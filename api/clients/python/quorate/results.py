@@ -6,7 +6,7 @@ import datetime
 import functools
 import json
 import re
-from typing import Any, Callable, List, Mapping, Optional, Tuple, Type, Union
+from typing import Any, Callable, Iterable, List, Mapping, Optional, Tuple, Type, Union
 
 from .limits import LEVELS, PAGE, _T
 
@@ -132,6 +132,40 @@ class Changes:
     changes: List[Change]
     position: Optional[str]
     complete: bool
+
+
+class Results(List[Any]):
+    """The results of a transaction's lines. If it `was_made_before`, this request has changed
+    nothing. For a payment with an id, that earlier request may be this call's own, whose answer was
+    lost."""
+
+    def __init__(self, results: Iterable[Any] = (), was_made_before: bool = False) -> None:
+        super().__init__(results)
+        self.was_made_before = was_made_before
+
+
+@dataclasses.dataclass(frozen=True)
+class Booking:
+    """An entry of a ledger, with the `balance` after it and the `id` of its payment. Entries are
+    numbered from 1. `time` is like "2027-01-31T12:00:00.000000Z", and serves as a cursor."""
+
+    number: int
+    time: str
+    amount: int
+    balance: int
+    id: str
+    text: str
+
+
+@dataclasses.dataclass(frozen=True)
+class Statement:
+    """A ledger's present balance, and a page of its entries. If there may be `more`, go on from the
+    last entry's time. Line.book() takes the `etag` as if_match."""
+
+    balance: int
+    entries: list[Booking]
+    more: bool
+    etag: str
 
 
 def _made(kind: Type[_T], fields: Mapping[str, Any]) -> _T:

@@ -110,7 +110,8 @@ class _Sender:
 
         def send(has_key: bool) -> _Answer:
             call.key = self._key_of_write(request, call) if has_key else None
-            call.is_once = self.is_once(operation, request, has_key, "id" in request.query, call)
+            call.is_once = self.is_once(operation, request, has_key,
+                                        "id" in request.query and not call.payment, call)
             if key:
                 self.session.join(request.namespace, [request], call)
             return self.run(request, call)

@@ -96,7 +96,7 @@ class Examples(ClusterTest):
                                    PYTHONPATH=str(CLIENTS / "python")), "quorum\nhello \n")
         self.assertEqual(self.call(sys.executable, self.program(README, "python", "shop.py", 2),
                                    PYTHONPATH=str(CLIENTS / "python")),
-                         "already paid: b\nrefused: seats 0\npaid/b\n")
+                         "paid: a\npaid before: a\nrefused: kim 20\n50 20 30\n")
 
     def test_javascript(self):
         """From the packed file, without a network."""

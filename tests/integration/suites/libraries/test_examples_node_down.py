@@ -47,7 +47,7 @@ class NodeDown(ClusterTest):
         self.bank.open(name)
         for turn in 2 * list(range(5)):
             self.bank.pay(f"{name}-{turn}", "vault", name, 1)
-        self.assertEqual(self.bank.statement(name).balances, [0, 1, 2, 3, 4, 5])
+        self.assertEqual([one.balance for one in self.bank.statement(name)], [0, 1, 2, 3, 4, 5])
         self.assertEqual(self.bank.audit(), [])
 
     def use_feed(self, name):
