@@ -85,10 +85,11 @@ export class Cluster {
     }
 
     /* Returns whether requests may be sent twice unseen, as by a browser, Bun or a RetryAgent. Only
-     * a plain Agent of Node.js is known not to do that. */
+     * the agents that Node.js itself installs are known not to do that. */
     mayRepeat() {
         const agent = this.mayDispatch && globalThis[DISPATCHER];
-        return agent?.constructor?.name !== 'Agent' ||
+        return !['Agent', 'EnvHttpProxyAgent'].includes(agent?.constructor?.name) ||
+            !this.urls.every((url) => agent.constructor.name === 'Agent' || goesDirectly(url)) ||
             agent.dispatch !== agent.constructor.prototype.dispatch;
     }
 
@@ -214,6 +215,17 @@ export class Cluster {
             });
         });
     }
+}
+
+/* A web proxy may resend requests. This knows only the plain forms of NO_PROXY: a host, a host with
+ * its port, a domain, and "*". */
+function goesDirectly(url) {
+    const { env = {} } = globalThis['process'] ?? {}, { protocol, hostname, host } = new URL(url);
+    const variable = (name) => env[name] ?? env[name.toUpperCase()] ?? '';
+    if (!variable('http_proxy') && !(protocol === 'https:' && variable('https_proxy')))
+        return true;
+    return variable('no_proxy') === '*' || variable('no_proxy').toLowerCase().split(/[,\s]/).some((one) =>
+        one === hostname || one === host || (one.startsWith('.') && hostname.endsWith(one)));
 }
 
 function joined(pieces, length) {
