@@ -115,7 +115,7 @@ def _addition(by: int, least: float, most: float) -> Dict[str, int]:
     bounds = {name: bound for name, bound, endless in (("min", least, -math.inf),
                                                        ("max", most, math.inf))
               if _is_given(name, bound) and bound != endless}
-    return {name: _amount(name, amount) for name, amount in {"by": by, **bounds}.items()}
+    return {name: _amount(name, amount) for name, amount in [("by", by), *bounds.items()]}
 
 
 def _paging(after: Optional[Key], before: Optional[Key], limit: Optional[int],
