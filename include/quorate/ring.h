@@ -131,20 +131,21 @@ static inline uint64_t quo_ring_keyed_ms(uint32_t retention_s)
 }
 /* Returns how long a write with an Idempotency-Key is kept, in ms [N4]. That is the time which the
  * manual promises, plus a margin for clocks that differ and for a repetition that has to wait.
- * Rings, notes and the collection of deletes all follow it. */
-static inline uint64_t quo_ring_kept_ms(bool is_batch, uint32_t retention_s)
+ * Rings, notes and the collection of deletes all follow it. Kind cas keeps them for a day. */
+static inline uint64_t quo_ring_kept_ms(bool is_cas, uint32_t retention_s)
 {
     const uint64_t ms = QUO_MAX(quo_ring_keyed_ms(retention_s), retention_s * UINT64_C(2000));
 
-    return is_batch ? QUO_MAX(ms, QUO_DECISION_KEPT_MS + QUO_RING_FENCE_MS) : ms;
+    return is_cas ? QUO_MAX(ms, QUO_DECISION_KEPT_MS + QUO_RING_FENCE_MS) : ms;
 }
 /* The wall clock, ms, at which the first of the entries that fill a ring leaves it; 0: none does.
  */
-uint64_t quo_ring_room_ms(struct quo_slice ring, uint32_t retention_s);
+uint64_t quo_ring_room_ms(struct quo_slice ring, bool is_cas, uint32_t retention_s);
 
 /* Whether operations with a key have left the ring that are noted. *ret: the version from which on
  * ring and notes together are complete for such; what keyed_from says of the ring alone.
- * The keepsake lasts only as long as a single write, so false says nothing about batches. */
+ * Release 0.10.0 drops the keepsake after twice the retention, so false says nothing about older
+ * notes [N5]. */
 bool quo_ring_has_notes(struct quo_slice ring, struct quo_version keyed_from,
                         struct quo_version *ret);
 /* If more than `max` entries with a key are there: the version up to which they are to be noted, so
@@ -153,7 +154,7 @@ struct quo_version quo_ring_to_note(struct quo_slice ring, uint32_t max);
 /* The entries that are to be noted up to `upto`, one by one: *at is 0 at first. Left out is what is
  * too old at `now_ms` for anybody to ask for it. Returns false after the last. */
 bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, uint64_t now_ms,
-                        uint32_t retention_s, size_t *at, struct quo_ring_entry *ret);
+                        bool is_cas, uint32_t retention_s, size_t *at, struct quo_ring_entry *ret);
 
 struct quo_ring_past {
     struct quo_slice ring; /* encoded */
@@ -163,6 +164,7 @@ struct quo_ring_past {
     /* Keyed entries count as this much younger while there is room, because an intent that old may
      * still need one of them [X12]. */
     uint64_t lag_ms;
+    bool is_cas; /* The key is of that kind, so keyed entries stay for a day [N4]. */
 };
 
 /* Appends an entry to a past and leaves out what is too old or too many:

@@ -24,13 +24,25 @@ bool quo_lineage_shows(const struct quo_record *record, enum quo_lineage lineage
     return from.hlc < since;
 }
 
+/* Until an entry leaves, the watermark is none or a floor, and neither has a node. */
+static bool has_lost_entry(const struct quo_record *record)
+{
+    return record->keyed_from.node != 0 && !QUO_MUTANT(BATCH_NEEDS_KEEPSAKE);
+}
+
+bool quo_lineage_may_have_note_of_last_day(const struct quo_record *record,
+                                           const struct quo_opid *opid, uint64_t since)
+{
+    return quo_opid_is_keyed(opid) && has_lost_entry(record) &&
+           !quo_lineage_shows(record, QUO_LINEAGE_RING, opid, QUO_VERSION_NONE, since,
+                              QUO_DECISION_KEPT_MS / 1000);
+}
+
 bool quo_lineage_may_have_note(const struct quo_record *record, const struct quo_opid *opid)
 {
-    /* Until an entry leaves, the watermark is none or a floor, and neither has a node. */
-    const bool has_lost_entry = record->keyed_from.node != 0;
     struct quo_version from;
 
-    if (quo_opid_is_atomic(opid) && has_lost_entry && !QUO_MUTANT(BATCH_NEEDS_KEEPSAKE))
+    if (quo_opid_is_atomic(opid) && has_lost_entry(record))
         return true;
     return quo_opid_is_keyed(opid) && quo_ring_has_notes(record->ring, record->keyed_from, &from);
 }

@@ -31,4 +31,9 @@ bool quo_lineage_shows(const struct quo_record *record, enum quo_lineage lineage
  */
 bool quo_lineage_may_have_note(const struct quo_record *record, const struct quo_opid *opid);
 
+/* Returns whether a keyed operation of the day before hlc `since` may have a note. Every note is at
+ * or below the watermark, so a key whose ring reaches back that far costs no lookup [N5]. */
+bool quo_lineage_may_have_note_of_last_day(const struct quo_record *record,
+                                           const struct quo_opid *opid, uint64_t since);
+
 #endif

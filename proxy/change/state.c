@@ -2,12 +2,15 @@
 #include "proxy/change/lineage.h"
 
 bool quo_change_may_be_noted(const struct quo_record *record, const struct quo_opid *opid,
-                             uint64_t since, uint32_t retention_s)
+                             uint64_t since, bool is_cas, uint32_t retention_s)
 {
     struct quo_ring_entry entry;
 
-    return record != NULL && quo_lineage_may_have_note(record, opid) &&
-           !quo_ring_find(record->ring, opid, &entry) &&
+    if (record == NULL || quo_ring_find(record->ring, opid, &entry))
+        return false;
+    if (is_cas && quo_lineage_may_have_note_of_last_day(record, opid, since))
+        return true;
+    return quo_lineage_may_have_note(record, opid) &&
            (quo_opid_is_atomic(opid) || !quo_lineage_shows(record, QUO_LINEAGE_RING, opid,
                                                            QUO_VERSION_NONE, since, retention_s));
 }

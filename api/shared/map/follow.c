@@ -126,6 +126,10 @@ static enum quo_status check_namespaces(const struct quo_map *map, const struct 
             return REFUSE("namespaces: ", next->name,
                           (" was removed, with its data; take the newest map, GET "
                            "/v1/cluster/map, and change that one"));
+        if (next->retention_s > ns->retention_s)
+            return REFUSE("namespaces: idempotency_retention of ", ns->name,
+                          (" cannot be raised; put it back, and add a namespace with the longer "
+                           "one"));
         /* The retention also determines how long nodes keep deletes. */
         if (next->retention_s != ns->retention_s)
             return REFUSE("namespaces: idempotency_retention of ", ns->name,

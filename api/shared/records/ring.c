@@ -166,9 +166,16 @@ static enum class class_of(const uint8_t *entry)
     return entry[AT_CODE] == QUO_CHANGE_FENCED ? FENCE : UNKEYED;
 }
 
-static bool is_atomic(const uint8_t *entry)
+static bool lasts_a_day(const uint8_t *entry, bool is_cas)
 {
-    return quo_get_u32(entry + AT_OPID) == QUO_OPID_ATOMIC && !QUO_MUTANT(DECISION_FORGOTTEN);
+    return (is_cas || quo_get_u32(entry + AT_OPID) == QUO_OPID_ATOMIC) &&
+           !QUO_MUTANT(DECISION_FORGOTTEN);
+}
+
+/* Returns for how long even a full ring keeps a keyed entry, in ms. */
+static uint64_t promised_ms(const uint8_t *entry, bool is_cas, uint32_t retention_s)
+{
+    return QUO_MAX(quo_ring_keyed_ms(retention_s), quo_ring_kept_ms(lasts_a_day(entry, is_cas), 0));
 }
 
 /* What an append decides by, and how far it has come. */
@@ -176,8 +183,7 @@ struct append {
     uint64_t now_ms; /* the new entry's version's */
     uint64_t lag_ms;
     uint32_t retention_s;
-    uint64_t keyed_age_max_ms;   /* surely past the retention, whichever clocks told it, also for
-                                    those that were submitted a while before the new entry */
+    bool is_cas;
     size_t lasting;              /* keyed ones and fences not left out yet, the new one included */
     const uint8_t *unkeyed_from; /* the others have room from this one on... */
     const uint8_t *ballots_from; /* ...and from this one on if they are the last of their ballot */
@@ -208,8 +214,9 @@ static bool leave_out(const struct append *a, enum class class, const uint8_t *e
         return age_ms > QUO_RING_UNKEYED_MS || !has_room(a, entry);
     case KEYED:
         if (a->lasting <= QUO_RING_KEYED_MAX)
-            return age_ms > a->lag_ms + quo_ring_kept_ms(is_atomic(entry), a->retention_s);
-        return age_ms > QUO_MAX(a->keyed_age_max_ms, quo_ring_kept_ms(is_atomic(entry), 0));
+            return age_ms >
+                   a->lag_ms + quo_ring_kept_ms(lasts_a_day(entry, a->is_cas), a->retention_s);
+        return age_ms > promised_ms(entry, a->is_cas, a->retention_s);
     case FENCE:
         return age_ms > QUO_RING_FENCE_MS;
     }
@@ -260,7 +267,7 @@ struct quo_version quo_ring_to_note(struct quo_slice ring, uint32_t max)
 }
 
 bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, uint64_t now_ms,
-                        uint32_t retention_s, size_t *at, struct quo_ring_entry *ret)
+                        bool is_cas, uint32_t retention_s, size_t *at, struct quo_ring_entry *ret)
 {
     while (*at < quo_ring_count(ring)) {
         const uint8_t *entry = entry_bytes(ring, (*at)++);
@@ -268,7 +275,8 @@ bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, uint64_t
         if (quo_version_compare(version, upto) > 0)
             return false;
         if (!can_be_noted(entry) ||
-            quo_version_ms(version) + quo_ring_kept_ms(is_atomic(entry), retention_s) < now_ms)
+            quo_version_ms(version) + quo_ring_kept_ms(lasts_a_day(entry, is_cas), retention_s) <
+                now_ms)
             continue;
         *ret = quo_ring_at(ring, *at - 1);
         return true;
@@ -276,7 +284,7 @@ bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, uint64_t
     return false;
 }
 
-uint64_t quo_ring_room_ms(struct quo_slice ring, uint32_t retention_s)
+uint64_t quo_ring_room_ms(struct quo_slice ring, bool is_cas, uint32_t retention_s)
 {
     const size_t count = quo_ring_count(ring);
     uint64_t first_ms = UINT64_MAX;
@@ -285,7 +293,8 @@ uint64_t quo_ring_room_ms(struct quo_slice ring, uint32_t retention_s)
         const uint8_t *entry = entry_bytes(ring, i);
         const enum class class = class_of(entry);
         const uint64_t at_ms = quo_version_ms(version_of(entry));
-        const uint64_t age_ms = class == KEYED ? quo_ring_keyed_ms(retention_s) : QUO_RING_FENCE_MS;
+        const uint64_t age_ms =
+            class == KEYED ? promised_ms(entry, is_cas, retention_s) : QUO_RING_FENCE_MS;
         if (class != UNKEYED)
             first_ms = QUO_MIN(first_ms, at_ms + age_ms + 1);
     }
@@ -334,7 +343,7 @@ static struct append start_append(const struct quo_ring_past *past, struct quo_v
         .now_ms = quo_version_ms(at),
         .lag_ms = past->lag_ms,
         .retention_s = retention_s,
-        .keyed_age_max_ms = quo_ring_keyed_ms(retention_s),
+        .is_cas = past->is_cas,
         .lasting = class_of(added) != UNKEYED,
     };
     const size_t count = quo_ring_count(past->ring);
@@ -398,7 +407,8 @@ enum quo_status quo_ring_insert(const struct quo_ring_past *past,
     uint8_t added[QUO_RING_ENTRY_SIZE];
     encode_entry(entry, added);
     struct append a = start_append(past, entry->at, added, retention_s);
-    struct quo_ring_past made = {.hist_from = past->hist_from, .keyed_from = past->keyed_from};
+    struct quo_ring_past made = {
+        .hist_from = past->hist_from, .keyed_from = past->keyed_from, .is_cas = past->is_cas};
     struct quo_version complete_from = past->keyed_from;
     const bool is_cutoff = quo_opid_equal(&entry->opid, &QUO_OPID_CUTOFF);
     uint8_t *end = out;

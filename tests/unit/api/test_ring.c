@@ -406,7 +406,7 @@ TEST(full_rings_refuse_the_keyed_only)
     assert_int_equal(quo_ring_count(l.past.ring), QUO_RING_MAX);
     assert_int_equal(append(&l, entry_number(1000, true, early), 600), QUO_BUSY);
     assert_true(quo_version_is_none(l.past.keyed_from));
-    assert_int_equal(quo_ring_room_ms(l.past.ring, 600), early + 1);
+    assert_int_equal(quo_ring_room_ms(l.past.ring, false, 600), early + 1);
     /* A millisecond later the oldest may go, and only that. */
     assert_int_equal(append(&l, entry_number(1000, true, early + 1), 600), QUO_OK);
     assert_true(quo_version_equal(l.past.keyed_from, at_ms(START_MS)));

@@ -68,6 +68,8 @@ TEST(each_unsafe_change_is_refused)
     newer.namespaces[1].ws = 3;
     expect_refused("namespaces: ws of bank cannot change");
     newer.namespaces[1].retention_s++;
+    expect_refused("namespaces: idempotency_retention of bank cannot be raised");
+    newer.namespaces[1].retention_s -= 2;
     expect_refused("namespaces: idempotency_retention of bank cannot change");
     newer.nodes[1].replica = 99;
     snprintf(newer.nodes[1].name, sizeof newer.nodes[1].name, "node-4");

@@ -96,6 +96,26 @@ static bool would_undo_command(const struct quo_map *kept, const struct quo_map 
     return true;
 }
 
+/* Keys cannot remember what they have forgotten, so they would refuse fresh writes for up to the
+ * new retention [C3]. */
+static bool would_raise_retention(const struct quo_map *kept, const struct quo_map *file, char *why,
+                                  size_t why_size)
+{
+    for (uint32_t i = 0; i < kept->namespace_count; i++) {
+        const struct quo_namespace *ns = &kept->namespaces[i];
+        const struct quo_namespace *next = quo_map_namespace_by_id(file, ns->id);
+
+        if (next == NULL || next->retention_s <= ns->retention_s)
+            continue;
+        snprintf(why, why_size,
+                 "namespaces: idempotency_retention of %s cannot be raised above %u; put it back, "
+                 "and add a namespace with the longer one",
+                 ns->name, ns->retention_s);
+        return true;
+    }
+    return false;
+}
+
 /* Returns whether the program starts with the kept map instead of the map file. If the file is
  * rejected although its epoch is not lower, `why` gives the reason. */
 static bool prefers_kept_map(const struct quo_map *kept, const struct quo_map *file,
@@ -110,6 +130,7 @@ static bool prefers_kept_map(const struct quo_map *kept, const struct quo_map *f
     if (kept->epoch <= file->epoch)
         return !may_be_successor_map(kept, file, why, why_size) ||
                would_undo_command(kept, file, why, why_size) ||
+               would_raise_retention(kept, file, why, why_size) ||
                quo_map_check_fixed_settings(kept, file, why, why_size) != QUO_OK;
     if (may_be_successor_map(file, kept, reason, sizeof reason))
         return true;

@@ -16,13 +16,14 @@ from operations.copies import Writer, connect_client, read_cluster
 from operations.troubles import await_trouble
 
 LONG = "x" * 70000
-# Each setting has its lowest and its highest value here. None stands for the default.
+# Each setting has its lowest and its highest value here. None stands for the default. The
+# retention cannot rise again.
 OF_NAMESPACES = {
     "value_max": (1, 1 << 24), "bytes_max": (1, 1 << 53), "ttl": (1, 86400 * 365),
     "weight": (1, 1000), "timeout_ms": (2, 60000), "max_stale_ms": (1, 60000),
     "read": ("eventual", "all"), "write": (None, "all"), "read_else": (None, "eventual"),
     "write_else": (None, "eventual"), "read_within_ms": (None, 1), "write_within_ms": (None, 1),
-    "idempotency_retention": (1, 86400), "require_idempotency_key": (False, True)}
+    "idempotency_retention": (1, 1), "require_idempotency_key": (False, True)}
 OF_NODES = {
     "memory_bytes": (512 << 20, 2 << 30), "record_cache_bytes": (0, 256 << 20),
     "cache_bytes": (1 << 20, 256 << 20), "write_buffer_bytes": (1 << 20, 64 << 20),
@@ -55,14 +56,14 @@ class ChangedSettings(unittest.TestCase):
         return json.loads(self.cluster.proxies[0].get("/v1/cluster/map")[2])
 
     def restart_with(self, extreme):
-        """The retention changes only in this way. With `extreme` None, all is put back."""
+        """The retention changes only in this way. With `extreme` None, the rest is put back."""
         cluster, edited = self.cluster, self.current_map()
         edited["epoch"] += 1
         self.node_settings = {} if extreme is None else {
             f"QUORATE_NODE_{name.upper()}": str(values[extreme])
             for name, values in OF_NODES.items()}
         for one in (one for one in edited["namespaces"] if one["name"] in NAMESPACES):
-            for name in OF_NAMESPACES:
+            for name in set(OF_NAMESPACES) - {"idempotency_retention"}:
                 one.pop(name, None)
             one.update({"timeout_ms": 10000} if extreme is None
                        else settings_of(one["kind"], extreme))
@@ -158,8 +159,9 @@ class ChangedSettings(unittest.TestCase):
             self.assertIn(why, run.stderr)
 
         for name, change in ("kind", {"kind": "cas"}), ("rs", {"rs": 3}), ("ws", {"ws": 3}), \
-                            ("n", {"n": 1, "rs": 1, "ws": 1}):
-            why = f"{name} of default cannot change"
+                            ("n", {"n": 1, "rs": 1, "ws": 1}), \
+                            ("idempotency_retention", {"idempotency_retention": 601}):
+            why = f"{name} of default cannot " + ("be raised" if "_" in name else "change")
             self.map_file.write_text(json.dumps({**good, "epoch": 9, "namespaces": [
                 {**one, **change} if one["name"] == "default" else one
                 for one in good["namespaces"]]}))

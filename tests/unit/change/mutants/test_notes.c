@@ -85,8 +85,8 @@ static void note_all(struct world *w, const struct quo_record *made)
     const struct quo_version upto = quo_ring_to_note(made->ring, w->context.keyed_max);
     size_t from = 0;
 
-    while (quo_ring_next_note(made->ring, upto, quo_version_ms(made->version), RETENTION_S, &from,
-                              &w->notes[w->noted]))
+    while (quo_ring_next_note(made->ring, upto, quo_version_ms(made->version), w->context.is_cas,
+                              RETENTION_S, &from, &w->notes[w->noted]))
         assert_true(++w->noted < NOTES_MAX);
 }
 
@@ -162,6 +162,50 @@ TEST(every_operation_is_found_whatever_their_number)
     assert_int_equal(w->result.code, QUO_CHANGE_KEY_REUSED);
 }
 
+/* Proxies of release 0.10.0 treat kind cas like the others, and drop the keepsake early. */
+TEST(kind_cas_remembers_for_a_day_and_refuses_no_fresh_write)
+{
+    enum { HOUR_MS = 3600000, WRITES = 2 * MAX };
+    struct world *w = *state;
+
+    for (unsigned i = 0; i < 3 * WRITES; i++) {
+        const uint64_t ms = i < WRITES ? i : (i - WRITES + 1) * HOUR_MS;
+        const struct quo_write fresh = add_of(i, ms);
+
+        w->context.is_cas = i > WRITES;
+        assert_int_equal(decide(w, &fresh, ms), QUO_DECISION_WRITE);
+        assert_int_equal(w->result.code, QUO_CHANGE_DONE);
+    }
+    for (unsigned i = 0; i < 3 * WRITES; i++) {
+        const uint64_t ms = 2 * WRITES * HOUR_MS + 1;
+        const struct quo_write again = add_of(i, ms);
+        struct quo_ring_entry entry;
+
+        if (i >= MAX / 2 && i < WRITES)
+            continue; /* The earlier release may have forgotten these. */
+        assert_int_equal(
+            quo_change_may_be_noted(&w->record, &again.opid, again.since, true, RETENTION_S),
+            !quo_ring_find(w->record.ring, &again.opid, &entry));
+        assert_int_equal(decide(w, &again, ms), QUO_DECISION_FOUND);
+        assert_int_equal(w->result.counter, i + 1);
+    }
+}
+
+TEST(a_quiet_key_of_kind_cas_asks_for_no_notes)
+{
+    struct world *w = *state;
+
+    w->context.is_cas = true;
+    for (unsigned i = 0; i < 3 * MAX; i++) {
+        const uint64_t ms = i * (uint64_t)QUO_DECISION_KEPT_MS / 3;
+        const struct quo_write fresh = add_of(i, ms);
+
+        assert_int_equal(decide(w, &fresh, ms), QUO_DECISION_WRITE);
+        assert_int_equal(w->context.notes.recall, QUO_RECALL_NOT_ASKED);
+    }
+    assert_int_equal(w->noted, 0);
+}
+
 TEST(resolving_finds_notes_and_fences_what_has_none)
 {
     struct world *w = *state;
@@ -173,7 +217,7 @@ TEST(resolving_finds_notes_and_fences_what_has_none)
         const struct quo_write add = add_of(i, i);
         assert_int_equal(decide(w, &add, i), QUO_DECISION_WRITE);
     }
-    assert_true(quo_change_may_be_noted(&w->record, &noted, hlc_at(0), RETENTION_S));
+    assert_true(quo_change_may_be_noted(&w->record, &noted, hlc_at(0), false, RETENTION_S));
     assert_int_equal(decide(w, &resolve, 100), QUO_DECISION_FOUND);
     assert_int_equal(w->result.code, QUO_CHANGE_DONE);
     resolve.opid = unknown;
@@ -183,7 +227,7 @@ TEST(resolving_finds_notes_and_fences_what_has_none)
                      QUO_OPERATION_IN_FLIGHT);
     assert_int_equal(decide(w, &resolve, 101), QUO_DECISION_WRITE);
     assert_int_equal(w->result.code, QUO_CHANGE_FENCED);
-    assert_false(quo_change_may_be_noted(&w->record, &unknown, hlc_at(50), RETENTION_S));
+    assert_false(quo_change_may_be_noted(&w->record, &unknown, hlc_at(50), false, RETENTION_S));
 }
 
 TEST(who_cannot_ask_does_nothing)

@@ -176,10 +176,10 @@ TEST(notes_are_asked_only_for_keyed_operations_that_the_ring_may_have_lost)
         .type = QUO_CHANGE_ADD, .opid = keyed, .since = late, .only_replays = true};
 
     fill_ring(2, true);
-    assert_true(quo_change_may_be_noted(&record, &keyed, early, 600));
-    assert_false(quo_change_may_be_noted(&record, &keyed, late, 600));
-    assert_false(quo_change_may_be_noted(&record, &unkeyed, early, 600));
-    assert_false(quo_change_may_be_noted(NULL, &keyed, early, 600));
+    assert_true(quo_change_may_be_noted(&record, &keyed, early, false, 600));
+    assert_false(quo_change_may_be_noted(&record, &keyed, late, false, 600));
+    assert_false(quo_change_may_be_noted(&record, &unkeyed, early, false, 600));
+    assert_false(quo_change_may_be_noted(NULL, &keyed, early, false, 600));
     context.ballot.hlc = late;
     EXPECT_STEP(apply_write(replay), KEEP, IS_NEW);
     context.sent = true;
@@ -187,5 +187,5 @@ TEST(notes_are_asked_only_for_keyed_operations_that_the_ring_may_have_lost)
     assert_int_equal(apply_write(replay), QUO_DECISION_RECALL);
     EXPECT_STEP(apply_write((struct quo_write){.type = QUO_CHANGE_ADD}), UNPROVABLE, HISTORY_LOST);
     record.keyed_from.hlc++; /* An older release has dropped an entry without noting it. */
-    assert_false(quo_change_may_be_noted(&record, &keyed, early, 600));
+    assert_false(quo_change_may_be_noted(&record, &keyed, early, false, 600));
 }

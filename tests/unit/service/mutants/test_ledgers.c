@@ -205,7 +205,7 @@ static bool writes_put_that_a_booking_has_overtaken(void)
                                                .first = first,
                                                .sent = true,
                                                .own = &own,
-                                               .is_never_blind = true};
+                                               .is_cas = true};
     struct quo_changer *changer = quo_changer_new();
     struct quo_change_result result;
     struct quo_record made;
