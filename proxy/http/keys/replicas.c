@@ -1,4 +1,4 @@
-/* GET /v1/kv/{ns}/{key}/replicas queries each replica, and writes nothing back. */
+/* GET /v1/replicas/{ns}/{key} queries each replica, and writes nothing back. */
 #include "proxy/http/keys/replicas.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* These pure functions collect and show what each replica reports about a key, for GET
- * /v1/kv/{ns}/{key}/replicas.
+ * /v1/replicas/{ns}/{key}.
  *
  * Replicas with the same version hold the same bytes, so only one of them has to send the record.
  */

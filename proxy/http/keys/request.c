@@ -132,10 +132,7 @@ static bool parse_write_request(struct quo_parsed *ret, struct quo_problem *prob
 static bool parse_operation_id(struct quo_slice id, struct quo_parsed *ret,
                                struct quo_problem *problem)
 {
-    if (!quo_operation_id_parse(id, &ret->operation))
-        return QUO_FAIL(problem, QUO_PROBLEM_NOT_FOUND,
-                        "%s is not the id of a write, which has 48 digits 0-9a-f, or a v and 32.",
-                        QUO_QUOTE(id));
+    QUO_INVARIANT(quo_operation_id_parse(id, &ret->operation)); /* The route has checked it. */
     if (ret->write.by != 0 && !quo_opid_is_atomic(&ret->operation.opid))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "This write is not an atomic batch, and only their outcome can be stated. "

@@ -77,7 +77,7 @@ class Release(PowerCut):
                "namespaces": [{"id": 1, "name": "bank", "kind": "cas", "timeout_ms": 10000}]}
 
     def look(self, key):
-        return self.client.request("GET", f"/v1/kv/bank/{key}/replicas").json
+        return self.client.request("GET", f"/v1/replicas/bank/{key}").json
 
     def key_on(self, node, letter):
         return next(key for key in (f"{letter}{number}" for number in range(100))
@@ -123,7 +123,7 @@ class Release(PowerCut):
         for process in self.cluster.nodes[0], self.cluster.proxies[0]:
             process.start(wait=False)
         wait_until(lambda: b'"held"' in self.cluster.proxies[0].get(
-            f"/v1/kv/bank/{payer}/replicas")[2], 30, "the payer is reached")
+            f"/v1/replicas/bank/{payer}")[2], 30, "the payer is reached")
         self.connect()
         path = self.look(payer)["held"]["operation"] + ":resolve?as=applied&timeout=500ms"
         self.assertGreater(self.client.request("POST", path).status, 500)

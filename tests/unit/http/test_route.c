@@ -1,6 +1,8 @@
 #include "proxy/http/common/route.h"
 #include "tests/support/test.h"
 
+#define ID "v0190000000000001000000000000000b"
+
 TEST(routes_are_found)
 {
     static const struct {
@@ -27,15 +29,14 @@ TEST(routes_are_found)
         {"/v1/kv/default/k/operations", QUO_ROUTE_KEY},
         {"/v1/kv/default/replicas", QUO_ROUTE_KEY},
         {"/v1/kv/default/k%2Freplicas", QUO_ROUTE_KEY},
-        {"/v1/kv/default/k/replicas", QUO_ROUTE_REPLICAS},
-        {"/v1/kv/default/k/replicas?timeout=1s", QUO_ROUTE_REPLICAS},
-        {"/v1/kv/default/k/replicas/", QUO_ROUTE_KEY},
-        {"/v1/kv/default/k%2Foperations%2Fx", QUO_ROUTE_KEY},
-        {"/v1/kv/default/k/operations/", QUO_ROUTE_OPERATION},
-        {"/v1/kv/default/k/operations/x?level=all", QUO_ROUTE_OPERATION},
-        {"/v1/kv/default/k/operations/x:resolve", QUO_ROUTE_RESOLVE},
-        {"/v1/kv/default/k/operations/:resolve", QUO_ROUTE_RESOLVE},
-        {"/v1/kv/default/k/operations/x:resolved", QUO_ROUTE_OPERATION},
+        {"/v1/kv/default/k/replicas", QUO_ROUTE_KEY},
+        {"/v1/replicas/default/k/l?timeout=1s", QUO_ROUTE_REPLICAS},
+        {"/v1/kv/default/k%2Foperations%2F" ID, QUO_ROUTE_KEY},
+        {"/v1/kv/default/k/operations/", QUO_ROUTE_KEY},
+        {"/v1/kv/default/k/operations/x:resolve", QUO_ROUTE_KEY},
+        {"/v1/kv/default/k/operations/" ID "?level=all", QUO_ROUTE_OPERATION},
+        {"/v1/kv/default/k/operations/" ID ":resolve", QUO_ROUTE_RESOLVE},
+        {"/v1/kv/default/k/operations/" ID ":resolved", QUO_ROUTE_KEY},
         {"/v1/counters/default/k:add", QUO_ROUTE_ADD},
         {"/v1/batch", QUO_ROUTE_BATCH},
         {"/v1/counters/default/k:ad", QUO_ROUTE_COUNTER},
@@ -72,8 +73,8 @@ TEST(captures_are_taken_as_they_stand)
     } rows[] = {
         {"/v1/kv/a/b%2Fc?x=/y", {"a", "b%2Fc", ""}, "x=/y"},
         {"/v1/kv/a/b/c", {"a", "b/c", ""}, ""},
-        {"/v1/kv/a/b/operations/c?", {"a", "b", "c"}, ""},
-        {"/v1/kv/a/b/operations/c/d:resolve", {"a", "b", "c/d"}, ""},
+        {"/v1/kv/a/b/operations/" ID "?", {"a", "b", ID}, ""},
+        {"/v1/kv/a/b/operations/c/d:resolve", {"a", "b/operations/c/d:resolve", ""}, ""},
         {"/v1/counters/a/b:add:add", {"a", "b:add", ""}, ""},
         {"/v1/counters/a/b/c:add", {"a", "b/c", ""}, ""},
         {"http://h/problems/x", {"x", "", ""}, ""},

@@ -19,7 +19,7 @@ def register(subparsers) -> None:
 
 
 def run(client: Client, args: argparse.Namespace) -> int:
-    found = client.get(path_of(args.name) + "/replicas")
+    found = client.get(path_of(args.name, "replicas"))
     print("\n".join(describe(found)))
     if "held" in found:
         print(f"\nAn atomic batch has held it since {found['held']['since']}: writes wait. If that "

@@ -112,7 +112,7 @@ def await_end(client: Client, args: argparse.Namespace, seconds: float) -> Dict[
     end = time.monotonic() + seconds
     while True:
         held: Dict[str, Any] = \
-            client.get(path_of(args.name) + "/replicas").require("replicas").get("held", {})
+            client.get(path_of(args.name, "replicas")).require("replicas").get("held", {})
         if not held or time.monotonic() > end:
             return held
         time.sleep(0.2)

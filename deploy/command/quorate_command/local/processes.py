@@ -247,7 +247,7 @@ class Processes:
                   for number in range(1 if self.folder.has_regions else 8)]
 
         def is_linked(proxy: str, path: str) -> bool:
-            answer = self.ask(proxy, f"{path}/replicas?timeout=1s", timeout=2)
+            answer = self.ask(proxy, f"{path.replace('/kv/', '/replicas/')}?timeout=1s", timeout=2)
             if answer.status != 200:
                 return answer.status // 100 == 4
             lacks = [one["state"] in ("silent", "refused")

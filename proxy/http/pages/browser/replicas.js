@@ -21,7 +21,7 @@ function describeReplicas({summary, replicas}) {
 
 $('ask-replicas').addEventListener('click', () => useForm(async place => {
   $('replicas').replaceChildren(make('p', {}, `Asking the nodes about ${nameOf(place)} …`));
-  const answer = await askText(`${pathOf(place)}/replicas`, {}, patienceFor(place));
+  const answer = await askText(pathOf(place, 'replicas'), {}, patienceFor(place));
   $('replicas').replaceChildren(caption(place),
     ...(answer.ok ? describeReplicas(JSON.parse(answer.text)) : explain(problemOf(answer))));
   $('replicas').scrollIntoView({block: 'nearest'});

@@ -79,8 +79,8 @@ const MEANINGS = {
 // The key in the form. `ttl`: of what is written there; none if it is empty.
 const formKey = () => ({ns: chosen(), key: $('key').value, ttl: ''});
 
-function pathOf({ns, key}) {
-  return `/v1/kv/${ns.name}/` + encodeURIComponent(key).replace(/[!'()*]/g,
+function pathOf({ns, key}, route = 'kv') {
+  return `/v1/${route}/${ns.name}/` + encodeURIComponent(key).replace(/[!'()*]/g,
     sign => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 

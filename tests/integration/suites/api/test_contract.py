@@ -13,7 +13,8 @@ APP = "https://app.example.com"
 METHODS = ("GET", "HEAD", "PUT", "PATCH", "POST", "DELETE", "OPTIONS")
 # What is there in each kind of namespace, by the word in the path.
 PLACES = {"kv": ("default", "bank", "cache", "social"), "counters": ("bank", "social"),
-          "timelines": ("social",), "sets": ("social",), "changes": ("social",)}
+          "timelines": ("social",), "sets": ("social",), "changes": ("social",),
+          "replicas": ("bank",)}
 QUERIES = ("", "level=session", "level=eventual", "level=strong", "level=all", "level=strnog",
            "wait=1ms", "limit=1", "values=1&limit=1", "since=now")
 BODIES = {"PUT": b"1", "PATCH": b"{}", "POST": b'{"by": 1, "elements": ["a"], "op": "x"}'}
@@ -62,7 +63,8 @@ class Described(ClusterTest):
 
     def fill(self, template, namespace, key):
         """The path of a template."""
-        values = {"ns": namespace, "key": urllib.parse.quote(key, safe=""), "id": "0" * 48,
+        values = {"ns": namespace, "key": urllib.parse.quote(key, safe=""),
+                  "id": "0" * 47 + "1" if "/operations/" in template else "0" * 48,
                   "element": "a", "slug": "timeout", "relation": "operation", "sha256": "0" * 64,
                   "node": "node-1", "closing": "0" * 15 + "1"}
         return template.format(**values)

@@ -10,8 +10,12 @@ from cluster import ClusterTest, wait_until
 class KeyReplicas(ClusterTest):
     namespace = "cache"
 
+    def ask(self, key, query="", method="GET"):
+        path = target(self.namespace, key).replace("/kv/", "/replicas/", 1)
+        return self.client.request(method, path + query)
+
     def look(self, key, query=""):
-        answer = self.client.request("GET", target(self.namespace, key) + "/replicas" + query)
+        answer = self.ask(key, query)
         self.assertEqual(answer.status, 200, answer)
         return answer.json
 
@@ -30,7 +34,7 @@ class KeyReplicas(ClusterTest):
 
     def test_one_that_was_away_has_the_old_value(self):
         away = self.cluster.nodes[2]
-        key = f"{self.prefix}/ä b/replicas"  # such a key is none of these paths
+        key = f"{self.prefix}/ä b/replicas"
         tag = self.client.put(key, b"old", "level=all").headers["ETag"]
         found = self.look(key)
         self.assertEqual((found["n"], found["agree"]), (3, 3), found)
@@ -49,15 +53,19 @@ class KeyReplicas(ClusterTest):
         text = self.cluster.quorate("key", f"{self.namespace}/{key}")
         self.assertEqual(text.split("\n")[0], "All 3 replicas have the newest value.")
 
+    def test_a_key_is_read_as_it_is_typed(self):
+        for end in "replicas", "operations/deploy", "operations/x:resolve":
+            path = f"{target(self.namespace, self.prefix)}/{end}"
+            self.assertEqual(self.client.request("GET", path).slug, "key-not-found")
+            self.assertEqual(self.client.request("PUT", f"{path}?level=all", b"3").status, 204)
+            self.assertEqual(self.client.request("GET", path).body, b"3")
+            self.assertEqual(self.client.get(f"{self.prefix}/{end}").body, b"3")
+
     def test_no_value_and_nonsense(self):
         self.assertEqual(set(self.states(self.prefix).values()), {"absent"})
         for query in ("level=strong", "timeout=0", "x=1"):
-            answer = self.client.request(
-                "GET", target(self.namespace, self.prefix) + f"/replicas?{query}")
-            self.assertEqual(answer.status, 400, (query, answer))
-        answer = self.client.request("PUT", target(self.namespace, "x") + "/replicas", body=b"x")
-        self.assertEqual(answer.status, 405)
-        self.assertIn("%2F", answer.problem["detail"])
+            self.assertEqual(self.ask(self.prefix, f"?{query}").status, 400, query)
+        self.assertEqual(self.ask("x", method="PUT").status, 405)
         self.assertIn("NAMESPACE/KEY", self.cluster.quorate("key", "cache", status=2))
 
 

@@ -273,7 +273,7 @@ class Halfway(SnapshotTest):
                     return
 
         def is_held(key):
-            return "held" in self.client.request("GET", f"/v1/kv/bank/{key}/replicas").json
+            return "held" in self.client.request("GET", f"/v1/replicas/bank/{key}").json
 
         held, end = 0, time.monotonic() + 120
         while held < 8 and time.monotonic() < end:

@@ -204,7 +204,7 @@ class Tenants(AccessTest):
             client.close()
 
         def next_holder():
-            target = "/v1/kv/own-cas/shared/replicas?timeout=30s"
+            target = "/v1/replicas/own-cas/shared?timeout=30s"
             deadline = time.monotonic() + 30 * PATIENCE
             while time.monotonic() < deadline:
                 if held := self.send("cas", "GET", target).json.get("held"):

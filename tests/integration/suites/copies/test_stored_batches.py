@@ -44,7 +44,7 @@ def transfer(client: Any, state: str, timeout: str = "10s") -> Any:
 
 
 def find_holder(client: Any, key: str) -> Any:
-    return client.request("GET", f"/v1/kv/bank/{key}/replicas").json.get("held")
+    return client.request("GET", f"/v1/replicas/bank/{key}").json.get("held")
 
 
 def set_clocks(cluster: Cluster, seconds: int) -> None:
