@@ -14,6 +14,7 @@ enum quo_state_key {
     QUO_STATE_TOKENS,  /* only in the nodes: the list of the cluster's tokens */
     QUO_STATE_BACKUPS, /* only in the nodes: what the jobs that make backups have reported */
     QUO_STATE_COPIES,  /* only in the nodes: where operators have chosen fewer than three copies */
+    QUO_STATE_INSTANCES, /* only in the nodes: the proxies that a revocation waits for */
 };
 
 enum quo_state_result {

@@ -11,7 +11,9 @@
 #include "api/shared/runtime/read_file.h"
 #include "api/shared/runtime/reload.h"
 #include "proxy/access/file/access_file.h"
+#include "proxy/http/cluster/instances.h"
 #include "proxy/http/cluster/tokens.h"
+#include "proxy/program/instance.h"
 #include "proxy/program/newest_map.h"
 #include "proxy/program/settings.h"
 #include "proxy/program/stopping.h"
@@ -27,6 +29,7 @@
 /* Nobody misses a proxy that the map does not list, so it trusts what it has read only for this
  * long. quorate token revoke waits as long (TRUST_SECONDS in cluster/tokens.py). */
 #define TRUST_US UINT64_C(5000000)
+#define REGISTER_EVERY_US UINT64_C(10000000) /* So often a proxy checks that it is registered. */
 
 static const struct quo_proxy_settings *const settings = &quo_proxy_settings;
 static struct quo_proxy_common *common; /* NULL without an access file. */
@@ -166,6 +169,8 @@ void quo_access_rules_open(struct quo_proxy_common *of_all)
     if (rules.issued == NULL)
         quo_fail("out of memory");
     common->access = fill_unused_view();
+    if (quo_proxy_is_in_map(common))
+        common->sources.instance = quo_proxy_claim_instance(settings->state);
     common->sources.tokens_until_us = quo_proxy_is_in_map(common) ? UINT64_MAX : 0;
     publish_facts();
 }
@@ -176,6 +181,8 @@ void quo_access_rules_open(struct quo_proxy_common *of_all)
 static struct {
     struct quo_task task;
     sem_t answered;
+    enum quo_state_key key;
+    struct quo_slice written;
     bool is_done;
     struct quo_version version;
     struct quo_text stored;
@@ -195,7 +202,7 @@ static void on_nodes_answer(void *context, const struct quo_state_answer *answer
 static void read_from_nodes(struct quo_task *task)
 {
     (void)task;
-    quo_tokens_read_stored(quo_workers_first_server(), on_nodes_answer, NULL);
+    quo_tokens_read_stored(quo_workers_first_server(), call.key, on_nodes_answer, NULL);
 }
 
 static void write_to_nodes(struct quo_task *task)
@@ -203,20 +210,27 @@ static void write_to_nodes(struct quo_task *task)
     struct quo_cluster_state *state = quo_workers_first_server()->options.nodes_updates->state;
 
     (void)task;
-    state->ops->cas(state, QUO_STATE_TOKENS, call.version, rules.issued->text, on_nodes_answer,
-                    NULL);
+    state->ops->cas(state, call.key, call.version, call.written, on_nodes_answer, NULL);
 }
 
-static bool ask_nodes(void (*ask)(struct quo_task *task))
+static bool ask_nodes(void (*ask)(struct quo_task *task), enum quo_state_key key)
 {
     struct quo_mailbox *mailbox = quo_loop_mailbox(quo_workers_first_server()->options.loop);
 
     quo_text_free(&call.stored);
     call.task.run = ask;
+    call.key = key;
     mailbox->ops->post(mailbox, &call.task);
     while (sem_wait(&call.answered) != 0)
         QUO_INVARIANT(errno == EINTR);
     return call.is_done;
+}
+
+/* Replaces the value that was read last. */
+static bool replace_stored(struct quo_slice bytes)
+{
+    call.written = bytes;
+    return ask_nodes(write_to_nodes, call.key);
 }
 
 /* Merges the nodes' list into ours. Returns false if it is malformed, or when out of memory. */
@@ -255,7 +269,7 @@ static void restore_lost_tokens(struct quo_slice stored)
     const bool are_lost = !quo_slice_equal(stored, rules.issued->text);
 
     if (are_lost)
-        ask_nodes(write_to_nodes);
+        replace_stored(rules.issued->text);
     else if (were_lost)
         quo_log(QUO_LOG_WARN, "tokens.restored",
                 "why=\"the nodes had lost tokens or revocations that this proxy knew\" "
@@ -276,8 +290,29 @@ static bool is_still_listed(void)
     return is_listed;
 }
 
-/* The time counts from the beginning of a read, since its answer may have been delayed. */
-static void renew_trust(bool is_listed, bool is_read, uint64_t began_us)
+/* Returns whether the register has this instance, or `was_registered` if it cannot be read. It is
+ * checked again and again, because the nodes can lose data, and operators can be wrong. */
+static bool register_instance(bool was_registered)
+{
+    static uint64_t due_us;
+    struct quo_text longer = {};
+
+    if ((was_registered && quo_stopping_now_us() < due_us) ||
+        !ask_nodes(read_from_nodes, QUO_STATE_INSTANCES))
+        return was_registered;
+    due_us = quo_stopping_now_us() + REGISTER_EVERY_US;
+    const struct quo_slice instances = quo_slice(call.stored.data, call.stored.size);
+    const bool is_registered =
+        quo_instances_have(instances, common->sources.instance, settings->name) ||
+        (quo_instances_add(instances, common->sources.instance, settings->name, &longer) &&
+         replace_stored(quo_slice(longer.data, longer.size)));
+    quo_text_free(&longer);
+    return is_registered;
+}
+
+/* A proxy that a revocation waits for needs no limit. Otherwise the time counts from the beginning
+ * of a read, since its answer may have been delayed. */
+static void renew_trust(bool is_awaited, bool is_read, uint64_t began_us)
 {
     static uint64_t unlisted_until_us;
     static bool has_ended;
@@ -286,7 +321,7 @@ static void renew_trust(bool is_listed, bool is_read, uint64_t began_us)
 
     if (is_read)
         unlisted_until_us = began_us + TRUST_US;
-    *until_us = is_listed ? UINT64_MAX : unlisted_until_us;
+    *until_us = is_awaited ? UINT64_MAX : unlisted_until_us;
     has_ended = rules.issued->valid_count > 0 && quo_stopping_now_us() >= *until_us;
     /* This ends the requests that wait for a change, which would otherwise still be told of it. */
     if (has_ended && !had_ended && rules.was_read)
@@ -309,26 +344,40 @@ static struct timespec choose_pause(bool is_listed, bool is_read, size_t list_by
 static void *follow_tokens(void *context)
 {
     uint64_t read_us = quo_stopping_now_us();
+    bool is_registered = false, has_read_as_registered = false;
 
     while (!atomic_load(&common->shared.stopping)) {
         const uint64_t began_us = quo_stopping_now_us();
-        bool is_read = ask_nodes(read_from_nodes);
+        bool is_read = ask_nodes(read_from_nodes, QUO_STATE_TOKENS);
         const struct quo_slice stored = quo_slice(call.stored.data, call.stored.size);
         const bool is_listed = is_still_listed();
 
         pthread_mutex_lock(&rules.mutex);
         if (rules.is_unsaved)
             save_tokens();
+        /* The limit has to apply before the loops get the first valid token. */
+        if (is_read && !has_read_as_registered && common->sources.tokens_until_us == UINT64_MAX)
+            renew_trust(false, true, began_us);
         is_read = is_read && adopt_tokens(stored);
         if (is_read)
             read_us = quo_stopping_now_us();
         rules.is_stale = quo_stopping_now_us() - read_us > UNREAD_US;
-        renew_trust(is_listed, is_read, began_us);
+        has_read_as_registered = is_registered && (has_read_as_registered || is_read);
+        const bool serves_none = !rules.was_read || rules.issued->valid_count == 0;
+        renew_trust(is_listed && (has_read_as_registered || serves_none), is_read, began_us);
         publish_facts();
         pthread_mutex_unlock(&rules.mutex);
         if (is_read)
             restore_lost_tokens(stored);
-        const struct timespec pause = choose_pause(is_listed, is_read, stored.len);
+        const bool was_registered = is_registered;
+        if (is_read && is_listed && rules.issued->valid_count > 0)
+            is_registered = register_instance(was_registered);
+        /* A revocation that has missed the new entry was stored before it, so the proxy has to read
+         * the list once more. */
+        if (is_registered && !was_registered)
+            continue;
+        const struct timespec pause =
+            choose_pause(is_listed && has_read_as_registered, is_read, stored.len);
         clock_nanosleep(CLOCK_MONOTONIC, 0, &pause, NULL);
     }
     return context;

@@ -98,11 +98,10 @@ static void on_state_response(void *context, const struct quo_response *response
 static void submit_state_request(struct quo_cluster_state *state, enum quo_state_key key,
                                  struct quo_request *request, quo_state_fn *done, void *context)
 {
-    static const char *const names[] = {[QUO_STATE_MAP] = "map",
-                                        [QUO_STATE_MOVER] = "mover",
-                                        [QUO_STATE_TOKENS] = "tokens",
-                                        [QUO_STATE_BACKUPS] = "backups",
-                                        [QUO_STATE_COPIES] = "copies"};
+    static const char *const names[] = {
+        [QUO_STATE_MAP] = "map",       [QUO_STATE_MOVER] = "mover",
+        [QUO_STATE_TOKENS] = "tokens", [QUO_STATE_BACKUPS] = "backups",
+        [QUO_STATE_COPIES] = "copies", [QUO_STATE_INSTANCES] = "instances"};
     struct quo_embedded_state *embedded = QUO_CONTAINER_OF(state, struct quo_embedded_state, state);
     const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_STRONG, TIMEOUT_MS);
     const struct quo_state_answer away = {.result = QUO_STATE_AWAY};

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proxy/access/file/access_file.h"
+#include "proxy/http/cluster/instances.h"
 #include "proxy/http/server/traffic.h"
 #include "proxy/service/nodes/survey.h"
 
@@ -16,13 +17,17 @@ struct tokens_work {
     struct quo_access *added;                 /* The body of a POST. */
     char revoked[QUO_ISSUED_HASH_DIGITS + 2]; /* The hash in a DELETE; a longer one stays wrong. */
     uint32_t attempts;
-    bool is_unsure;                  /* A write may have taken effect. */
-    bool is_prepared;                /* This request has tried to create the cluster's state. */
-    struct quo_traffic_sum *reports; /* For a GET. */
+    bool is_unsure;   /* A write may have taken effect. */
+    bool is_prepared; /* This request has tried to create the cluster's state. */
+    char destroyed[QUO_NAME_MAX +
+                   1]; /* A DELETE may name a proxy whose silent instances are gone. */
+    struct quo_traffic_sum *reports; /* For a GET, and such a DELETE. */
     bool has_all_reports;
+    struct quo_text instances; /* For a GET. */
 };
 
 static void read_stored_tokens(struct tokens_work *work);
+static void forget_destroyed(struct tokens_work *work);
 
 /* Answers with the problem, or else with http->text, and frees the work. */
 static void end_tokens_request(struct tokens_work *work, const struct quo_problem *problem)
@@ -32,6 +37,7 @@ static void end_tokens_request(struct tokens_work *work, const struct quo_proble
 
     quo_access_free(work->added);
     free(work->reports);
+    quo_text_free(&work->instances);
     free(work);
     if (exchange == NULL || !quo_http_exchange_resume(exchange, NULL))
         quo_text_free(&http->text);
@@ -69,13 +75,54 @@ static void answer_tokens_changed(struct tokens_work *work)
     end_tokens_request(work, NULL);
 }
 
+static void on_instances_written(void *context, const struct quo_state_answer *answer)
+{
+    struct tokens_work *work = context;
+
+    if (answer->result == QUO_STATE_DONE)
+        answer_tokens_changed(work);
+    else if (++work->attempts >= ATTEMPTS_MAX)
+        refuse_as_unavailable(work);
+    else
+        forget_destroyed(work);
+}
+
+static void remove_destroyed_instances(void *context, const struct quo_state_answer *stored)
+{
+    struct tokens_work *work = context;
+    struct quo_cluster_state *state = work->http->options.nodes_updates->state;
+    struct quo_text rest = {};
+
+    if (stored->result == QUO_STATE_DONE)
+        quo_instances_remove_silent(stored->bytes, quo_slice_of(work->destroyed), work->reports,
+                                    &rest);
+    if (stored->result != QUO_STATE_DONE || rest.failed)
+        refuse_as_unavailable(work);
+    else if (rest.size == stored->bytes.len)
+        answer_tokens_changed(work);
+    else
+        state->ops->cas(state, QUO_STATE_INSTANCES, stored->version,
+                        quo_slice(rest.data, rest.size), on_instances_written, work);
+    quo_text_free(&rest);
+}
+
+/* This follows the change of the list, so that a refused request changes nothing. */
+static void forget_destroyed(struct tokens_work *work)
+{
+    work->is_unsure = true;
+    if (work->destroyed[0] == '\0')
+        answer_tokens_changed(work);
+    else
+        quo_tokens_read_stored(work->http, QUO_STATE_INSTANCES, remove_destroyed_instances, work);
+}
+
 static void on_tokens_written(void *context, const struct quo_state_answer *answer)
 {
     struct tokens_work *work = context;
 
     work->is_unsure |= answer->result == QUO_STATE_UNKNOWN;
     if (answer->result == QUO_STATE_DONE)
-        answer_tokens_changed(work);
+        forget_destroyed(work);
     else if (answer->result == QUO_STATE_AWAY || ++work->attempts == ATTEMPTS_MAX)
         refuse_as_unavailable(work);
     else
@@ -94,7 +141,7 @@ static void store_tokens(struct tokens_work *work, const struct quo_state_answer
     struct quo_updates *updates = work->http->options.nodes_updates;
 
     if (quo_slice_equal(text, stored->bytes)) {
-        answer_tokens_changed(work);
+        forget_destroyed(work);
     } else if (quo_updates_is_map_in_state_store(updates)) {
         updates->state->ops->cas(updates->state, QUO_STATE_TOKENS, stored->version, text,
                                  on_tokens_written, work);
@@ -159,19 +206,21 @@ static void on_tokens_read(void *context, const struct quo_state_answer *stored)
     } else if (quo_method_is_write(work->method)) {
         change_tokens(work, stored, issued);
     } else {
-        quo_tokens_render(issued, &(*http->options.snapshot)->map, work->reports,
-                          work->has_all_reports, &http->text);
+        quo_tokens_render(issued, quo_slice(work->instances.data, work->instances.size),
+                          &(*http->options.snapshot)->map, work->reports, work->has_all_reports,
+                          &http->text);
         end_tokens_request(work, NULL);
     }
     quo_issued_free(issued);
 }
 
-void quo_tokens_read_stored(struct quo_http *http, quo_state_fn *done, void *context)
+void quo_tokens_read_stored(struct quo_http *http, enum quo_state_key key, quo_state_fn *done,
+                            void *context)
 {
     struct quo_updates *updates = http->options.nodes_updates;
 
     if (quo_updates_is_map_in_state_store(updates))
-        updates->state->ops->get(updates->state, QUO_STATE_TOKENS, done, context);
+        updates->state->ops->get(updates->state, key, done, context);
     else
         done(context, &(struct quo_state_answer){.result = quo_http_is_map_confirmed(http)
                                                                ? QUO_STATE_DONE
@@ -180,7 +229,7 @@ void quo_tokens_read_stored(struct quo_http *http, quo_state_fn *done, void *con
 
 static void read_stored_tokens(struct tokens_work *work)
 {
-    quo_tokens_read_stored(work->http, on_tokens_read, work);
+    quo_tokens_read_stored(work->http, QUO_STATE_TOKENS, on_tokens_read, work);
 }
 
 /* Requires that the exchange waits. Returns NULL, and has refused it, when out of memory. */
@@ -198,20 +247,56 @@ static struct tokens_work *new_tokens_work(struct quo_http_exchange *exchange)
     return work;
 }
 
+static void on_instances_read(void *context, const struct quo_state_answer *stored)
+{
+    struct tokens_work *work = context;
+
+    if (stored->bytes.len > 0)
+        quo_text_append(&work->instances, stored->bytes.data, stored->bytes.len);
+    if (stored->result == QUO_STATE_DONE && !work->instances.failed)
+        read_stored_tokens(work);
+    else
+        refuse_as_unavailable(work);
+}
+
 static void on_proxy_reports(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
-    struct tokens_work *work = new_tokens_work(context);
+    struct tokens_work *work = context;
 
-    if (work == NULL)
-        return;
     work->has_all_reports = count > 0;
     for (uint32_t i = 0; i < count; i++)
         work->has_all_reports &= answers[i].is_there;
     work->reports = quo_http_traffic_sum_reports(work->http, answers, count);
-    if (work->reports != NULL)
+    /* Without all reports, an instance that runs could be taken for a destroyed one. */
+    if (work->reports == NULL || (work->method == QUO_METHOD_DELETE && !work->has_all_reports))
+        refuse_as_unavailable(work);
+    else if (work->method == QUO_METHOD_DELETE)
         read_stored_tokens(work);
     else
+        quo_tokens_read_stored(work->http, QUO_STATE_INSTANCES, on_instances_read, work);
+}
+
+static void ask_for_reports(struct tokens_work *work)
+{
+    quo_ticket ticket;
+
+    if (quo_http_traffic_ask_for_reports(work->http, REPORTS_MS, on_proxy_reports, work, &ticket) !=
+        QUO_OK)
         refuse_as_unavailable(work);
+}
+
+/* Copies the parameter destroyed, if there is one. `out` is zeroed. */
+static bool parse_tokens_query(const struct quo_parsed *parsed, char out[QUO_NAME_MAX + 1],
+                               struct quo_problem *problem)
+{
+    const uint64_t allowed = parsed->route == QUO_ROUTE_TOKEN ? QUO_PARAMETER_BIT(DESTROYED) : 0;
+    struct quo_query_string query;
+    struct quo_slice name;
+
+    return quo_query_parse(parsed->target.query, allowed, &query, problem) &&
+           (!quo_query_has(&query, QUO_PARAMETER_DESTROYED) ||
+            quo_query_decode_value(&query, QUO_PARAMETER_DESTROYED, (uint8_t *)out, QUO_NAME_MAX,
+                                   &name, problem));
 }
 
 static bool parse_added_tokens(struct quo_slice body, struct quo_access **ret,
@@ -246,10 +331,6 @@ static void begin_tokens_request(struct quo_http_exchange *exchange)
         return;
     }
     quo_http_exchange_suspend(exchange);
-    if (!quo_method_is_write(parsed->method)) {
-        quo_http_traffic_fetch_reports(exchange, REPORTS_MS, on_proxy_reports);
-        return;
-    }
     struct tokens_work *work = new_tokens_work(exchange);
     if (work == NULL)
         return;
@@ -258,20 +339,25 @@ static void begin_tokens_request(struct quo_http_exchange *exchange)
 
         quo_slice_copy(work->revoked,
                        quo_slice(hash.data, QUO_MIN(hash.len, sizeof work->revoked - 1)));
-    } else if (!parse_added_tokens(parsed->request->body, &work->added, &problem)) {
+        QUO_INVARIANT(parse_tokens_query(parsed, work->destroyed, &problem));
+    } else if (quo_method_is_write(parsed->method) &&
+               !parse_added_tokens(parsed->request->body, &work->added, &problem)) {
         end_tokens_request(work, &problem);
         return;
     }
-    read_stored_tokens(work);
+    if (!quo_method_is_write(parsed->method) || work->destroyed[0] != '\0')
+        ask_for_reports(work);
+    else
+        read_stored_tokens(work);
 }
 
 /* The body is parsed only once the sender's right has been checked. */
 static bool parse_tokens_request(struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    struct quo_query_string query;
+    char destroyed[QUO_NAME_MAX + 1] = {};
 
     if (parsed->request->body.len <= QUO_ACCESS_FILE_MAX)
-        return quo_query_parse(parsed->target.query, 0, &query, problem);
+        return parse_tokens_query(parsed, destroyed, problem);
     quo_problem_too_large(problem, parsed->request->body.len, QUO_ACCESS_FILE_MAX);
     return false;
 }

@@ -6,9 +6,10 @@
 #include "proxy/access/file/issued_text.h"
 #include "proxy/http/server/exchange.h"
 
-/* Reads the list from the nodes, also if etcd keeps the map. It is empty if the nodes have
- * confirmed that they keep no state yet. Threads: the loop's. */
-void quo_tokens_read_stored(struct quo_http *http, quo_state_fn *done, void *context);
+/* Reads the list or the register of instances from the nodes, also if etcd keeps the map. It is
+ * empty if the nodes have confirmed that they keep no state yet. Threads: the loop's. */
+void quo_tokens_read_stored(struct quo_http *http, enum quo_state_key key, quo_state_fn *done,
+                            void *context);
 
 struct quo_tokens_change {
     const struct quo_access *file;
@@ -24,9 +25,10 @@ bool quo_tokens_add(struct quo_tokens_change *change, const struct quo_access *a
 bool quo_tokens_revoke(struct quo_tokens_change *change, struct quo_slice hash,
                        struct quo_problem *problem);
 
-/* Writes the list as JSON, and names the proxies of the map and the reports that do not use it. */
-void quo_tokens_render(const struct quo_issued *issued, const struct quo_map *map,
-                       const struct quo_traffic_sum *reports, bool has_all_reports,
-                       struct quo_text *text);
+/* Writes the list as JSON, and names the proxies of the map, the register and the reports that do
+ * not use it. */
+void quo_tokens_render(const struct quo_issued *issued, struct quo_slice instances,
+                       const struct quo_map *map, const struct quo_traffic_sum *reports,
+                       bool has_all_reports, struct quo_text *text);
 
 #endif

@@ -1,4 +1,5 @@
 /* This file decides who may add or revoke which token, and which proxies have confirmed it. */
+#include "proxy/http/cluster/instances.h"
 #include "proxy/http/cluster/tokens.h"
 #include "proxy/http/cluster/troubles.h"
 
@@ -137,20 +138,12 @@ static const char *explain_unconfirmed(const uint64_t values[QUO_FACTS], uint64_
     return values[QUO_FACT_TOKENS] != digest ? "has not taken the newest list yet." : NULL;
 }
 
-static bool has_proxy_reported(const struct quo_traffic_sum *reports, const char *name)
-{
-    for (uint32_t i = 0; i < reports->proxy_count; i++) {
-        if (strcmp(reports->facts[i].name, name) == 0)
-            return true;
-    }
-    return false;
-}
-
-void quo_tokens_render(const struct quo_issued *issued, const struct quo_map *map,
-                       const struct quo_traffic_sum *reports, bool has_all_reports,
-                       struct quo_text *text)
+void quo_tokens_render(const struct quo_issued *issued, struct quo_slice instances,
+                       const struct quo_map *map, const struct quo_traffic_sum *reports,
+                       bool has_all_reports, struct quo_text *text)
 {
     struct quo_json_writer w;
+    const char *name;
 
     quo_json_begin(&w, text);
     quo_json_open_list(&w, "tokens");
@@ -169,12 +162,17 @@ void quo_tokens_render(const struct quo_issued *issued, const struct quo_map *ma
                             proxy->name[0] != '\0' ? proxy->name : proxy->address, why);
     }
     for (uint32_t i = 0; i < map->proxy_count; i++) {
-        if (!has_proxy_reported(reports, map->proxies[i].name))
+        if (!quo_has_proxy_reported(reports, map->proxies[i].name))
             quo_json_printf(
                 &w, NULL,
                 "Proxy %s is silent. Start it; if it is gone for good: quorate remove --proxy %s.",
                 map->proxies[i].name, map->proxies[i].name);
     }
+    for (size_t at = 0; (name = quo_instances_find_replaced(instances, map, reports, &at)) != NULL;)
+        quo_json_printf(&w, NULL,
+                        "An earlier proxy named %s is silent, and may still run. Once it has "
+                        "stopped for good, give quorate token revoke the option --destroyed %s.",
+                        name, name);
     quo_json_close(&w);
     quo_json_finish_document(&w, "\n");
 }

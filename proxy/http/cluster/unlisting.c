@@ -144,7 +144,7 @@ void quo_unlisting_check(struct quo_unlisting *unlisting, struct quo_http *http,
         .timer = {.deadline = find_next_poll_us, .expire = on_poll_due},
     };
     if (quo_plan_removes_proxies(spec) && !spec->destroyed)
-        quo_tokens_read_stored(http, on_tokens_read, unlisting);
+        quo_tokens_read_stored(http, QUO_STATE_TOKENS, on_tokens_read, unlisting);
     else
         done(context, NULL);
 }

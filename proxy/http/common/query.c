@@ -33,6 +33,7 @@ static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_QUORUM] = "quorum",
     [QUO_PARAMETER_ATOMIC] = "atomic",
     [QUO_PARAMETER_AS] = "as",
+    [QUO_PARAMETER_DESTROYED] = "destroyed",
     [QUO_PARAMETER_SNAPSHOT] = "snapshot",
     [QUO_PARAMETER_NAMESPACES] = "namespaces",
     [QUO_PARAMETER_KEEP] = "keep",

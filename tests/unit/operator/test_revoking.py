@@ -21,7 +21,8 @@ class Revoking(unittest.TestCase):
                     mock.patch.object(tokens, "send"), mock.patch("time.sleep"), \
                     mock.patch.object(tokens, "await_proxies", return_value=[]), \
                     mock.patch.object(tokens, "warn") as warn:
-                tokens.run_revoke(mock.Mock(), argparse.Namespace(name="job-0", id=None, wait=0))
+                tokens.run_revoke(mock.Mock(), argparse.Namespace(
+                    name="job-0", id=None, wait=0, destroyed=[]))
             self.assertEqual("56 %" in str(warn.mock_calls), is_warned)
             self.assertEqual(warn.called, is_warned)
 

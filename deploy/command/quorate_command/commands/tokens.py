@@ -8,6 +8,7 @@ import re
 import secrets
 import sys
 import time
+import urllib.parse
 from typing import Any, Dict, List
 
 from quorate_command.cluster.client import (Client, Failure, Misuse, Refused, add_options,
@@ -61,6 +62,9 @@ def register(subparsers) -> None:
                     "accepts them any more, which takes five seconds, otherwise 1.")
     revoke.add_argument("name", metavar="NAME", help="whose tokens")
     revoke.add_argument("--id", metavar="ID", help="only this one, as quorate token list shows it")
+    revoke.add_argument("--destroyed", action="append", default=[], metavar="PROXY",
+                        help="promise that the earlier, silent proxies of this name have stopped "
+                             "for good; can be repeated")
     bring = commands.add_parser(
         "import", help="add the tokens of an access file",
         description="Adds all tokens of an access file with their rights, or none. Certificates, "
@@ -217,9 +221,12 @@ def run_revoke(client: Client, args: argparse.Namespace) -> int:
     # A name can have thousands of revoked tokens. Any one request stores all their revocations.
     for token in [one for one in named if not one["revoked"]] or named[:1]:
         send(client, "DELETE", f"{TOKENS}/{token['sha256']}")
+    for proxy in args.destroyed:
+        send(client, "DELETE", f"{TOKENS}/{named[0]['sha256']}?destroyed="
+             + urllib.parse.quote(os.fsencode(proxy), safe=""))
     what = f"{_count(len(named))} of {args.name}"
     trusted_until = time.monotonic() + TRUST_SECONDS
-    if missing := await_proxies(client, args.wait):
+    if missing := await_proxies(client, args.wait, is_revoking=True):
         raise Failure("\n".join([
             f"the revocation of {what} is stored, but not all proxies have confirmed it", *missing,
             "  What to do: correct that, and repeat this command until it succeeds."]))

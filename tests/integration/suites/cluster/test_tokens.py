@@ -183,6 +183,23 @@ class Tokens(TokensTest):
         reload(self.second)
         self.revoke("reader")
 
+    def test_a_namesake_does_not_confirm_for_the_proxy_that_it_replaces(self) -> None:
+        token = self.add("shop", "--watch")
+        wait_until(lambda: self.statuses(token) == [200, 200], 30, "it works")
+        self.second.kill()
+        instance = self.second.kept / "INSTANCE"
+        earlier = instance.read_bytes()
+        instance.unlink()
+        self.second.start()
+        self.assertNotEqual(instance.read_bytes(), earlier)
+        self.assert_unconfirmed("shop", "An earlier proxy named proxy-2 is silent")
+        self.assertIn("All known", self.quorate("token", "add", "new", "--watch", *PATIENT).stderr)
+        self.quorate("token", "revoke", "shop", "--destroyed=proxy-1", "--wait=1", status=1)
+        self.revoke("shop", "--destroyed=proxy-2")
+        self.second.kill()
+        self.second.start()
+        self.revoke("new")
+
     def test_concurrent_additions_up_to_the_limit(self):
         def add_many(number):
             many = [identity(f"app-{i}", "", f"{number}-{i:032}") for i in range(125)]

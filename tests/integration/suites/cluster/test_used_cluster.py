@@ -169,7 +169,8 @@ class Commands(UsedTest):
         self.quorate("token", "import", file, "--wait", "0", *admin, says="Added 0 tokens")
         self.quorate("token", "add", "shop", "--read", "default", "--wait", "0", *admin)
         self.quorate("token", "list", *admin, says="read default")
-        self.quorate("token", "revoke", "shop", "--wait", "200", *admin, says="Revoked 1 token")
+        self.quorate("token", "revoke", "shop", "--wait", "200", "--destroyed", "proxy-1", *admin,
+                     says="Revoked 1 token")
 
     def restart_and_compare(self) -> None:
         """The nodes come first, so that for a while the proxy has run longer than they have."""
