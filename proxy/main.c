@@ -64,6 +64,10 @@ static void read_origins(const struct quo_program *program)
 {
     char why[WHY_MAX];
 
+    if (!quo_host_names_are_valid(settings->host_names))
+        quo_program_fail_on_setting(program, "host_names",
+                                    "must be whole names such as db.example.com, without a scheme, "
+                                    "a port or a '*'");
     if (quo_origins_parse(settings->cors_origins, &common.origins, why, sizeof why) != QUO_OK)
         quo_program_fail_on_setting(program, "cors_origins", "%s", why);
     if (quo_origins_parse(settings->page_remote, &common.page_remote, why, sizeof why) != QUO_OK)

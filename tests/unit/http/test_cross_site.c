@@ -1,5 +1,6 @@
 /* Which writes a browser may send for a page. */
 #include "proxy/http/common/cors.h"
+#include "proxy/http/common/hosts.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
@@ -102,13 +103,16 @@ TEST(only_hosts_that_no_web_site_can_own_are_local)
                                         "app.localhost:1",
                                         "a.b.localhost.",
                                         "quorate",
+                                        "host.docker.internal:8080",
+                                        "quorate.default.svc.cluster.local.",
                                         "127.0.0.1:8080",
                                         "10.0.0.1",
                                         "[::1]:8080",
                                         "[::ffff:127.0.0.1]"};
     static const char *const foreign[] = {
         "page.example",         "page.example.:80",  "example.",    "localhost.example",
-        "127.0.0.1.example:80", "page.notlocalhost", "localhost..", "1.2.3.a"};
+        "127.0.0.1.example:80", "page.notlocalhost", "localhost..", "1.2.3.a",
+        "internal.example",     "printer.local"};
 
     for (size_t i = 0; i < QUO_COUNT(local); i++) {
         if (!quo_is_local_host(quo_slice_of(local[i])))
@@ -118,4 +122,39 @@ TEST(only_hosts_that_no_web_site_can_own_are_local)
         if (quo_is_local_host(quo_slice_of(foreign[i])))
             fail_msg("passed: %s", foreign[i]);
     }
+}
+
+TEST(what_a_web_server_forwards_is_judged_by_its_sender_and_its_host)
+{
+    static const struct {
+        const char *headers;
+        bool as_local, as_direct;
+    } rows[] = {
+        {"x-forwarded-for: 127.0.0.1, ::1,::ffff:127.0.0.1", true, true},
+        {"forwarded: for=\"[::1]:4711\";host=\"localhost:5173\";proto=http", true, true},
+        {"x-forwarded-host: DB.example.com:443", true, true},
+        {"x-forwarded-for: 127.0.0.1, 203.0.113.7", false, true},
+        {"x-forwarded-for: 127.0.0.1\nx-forwarded-for: 127.0.0.1.example", false, true},
+        {"x-real-ip: 2001:db8::1", false, true},
+        {"forwarded: for=127.0.0.1, For=unknown", false, true},
+        {"forwarded: host=page.example", false, false},
+        {"x-forwarded-host: localhost, a.db.example.com", false, false},
+    };
+
+    for (size_t i = 0; i < 2 * QUO_COUNT(rows); i++) {
+        const bool is_local = i % 2 == 0;
+        const struct quo_host_rules rules = {true, is_local, quo_slice_of("a.b, db.example.com")};
+        struct quo_http_header list[4];
+        const struct quo_http_request request = {.authority = quo_slice_of("a.b:80"),
+                                                 .headers = list,
+                                                 .header_count =
+                                                     split_headers(rows[i / 2].headers, list)};
+        struct quo_problem problem;
+
+        if (quo_request_check_host(&request, &rules, &problem) !=
+            (is_local ? rows[i / 2].as_local : rows[i / 2].as_direct))
+            fail_msg("as %s: %s", is_local ? "local" : "direct", rows[i / 2].headers);
+    }
+    assert_false(quo_host_names_are_valid("*.example.com"));
+    assert_false(quo_host_names_are_valid("db.example.com:80"));
 }

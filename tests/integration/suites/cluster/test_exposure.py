@@ -41,16 +41,20 @@ class Loopback(unittest.TestCase):
         https = (f'tls : {{ port = 0; certificate = "{files.proxy_pem}"; '
                  f'key = "{files.proxy_key}"; client_ca = "{files.proxy_pem}"; }};')
         page = {"Host": "page.example:8080", "Origin": "http://page.example:8080"}
-        with Cluster(nodes=1, proxy_settings=https) as cluster:
+        with Cluster(nodes=1, proxy_settings=f'{https} host_names = "db.example";') as cluster:
             proxy, client = cluster.proxies[0], cluster.client()
             self.assertEqual(client.put("k", b"v").status, 204)
             for method, path in (("GET", "/v1/kv/default/k"), ("DELETE", "/v1/kv/default/k"),
                                  ("PUT", "/v1/kv/default/k"), ("GET", "/v1/kv/absent/k"),
-                                 ("GET", "/"), ("GET", "/metrics"), ("GET", "/readyz")):
+                                 ("GET", "/"), ("GET", "/metrics")):
                 answer = client.request(method, path, b"x" * 200000 if method == "PUT" else None,
                                         headers=page)
                 self.assertEqual((answer.status, answer.slug), (403, "cross-site"), answer)
-                self.assertIn('access to "none"', answer.problem["do"])
+                self.assertIn("host_names", answer.problem["do"])
+            for path, headers, status in (("/readyz", page, 200), ("/livez", page, 200),
+                                          ("/", {"Host": "db.example:8080"}, 200),
+                                          ("/", {"X-Forwarded-For": "203.0.113.7"}, 403)):
+                self.assertEqual(client.request("GET", path, headers=headers).status, status)
             self.assertEqual(curl("--http2-prior-knowledge", "-H", "Host: page.example",
                                   f"http://127.0.0.1:{proxy.http_port}/v1/kv/default/k")[:2],
                              (403, "2"))
