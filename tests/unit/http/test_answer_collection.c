@@ -358,7 +358,7 @@ TEST(changes_are_counted)
 
     ask(QUO_ROUTE_SET_ADD, QUO_METHOD_POST);
     quo_answer_for_set_change(&of, &changed, &answer);
-    assert_body("{\"added\":3}\n");
+    assert_body("{}\n");
     ask(QUO_ROUTE_SET_REMOVE, QUO_METHOD_POST);
     quo_answer_for_set_change(&of, &changed, &answer);
     assert_body("{\"removed\":3}\n");

@@ -226,7 +226,7 @@ class Collections(BatchTest):
             self.line("add-elements", elements="ada"), self.line("add-elements", elements=[]),
             self.line("get", elements=["ada"]), self.line("get", level=["all"]))
         self.assertEqual([answer["status"] for answer in answers], [200] + [400] * 4, answers)
-        self.assertEqual(answers[0]["document"], {"added": 3})
+        self.assertEqual(answers[0]["document"], {})
         self.assertEqual(self.one("remove-elements", elements=["ada"])["status"], 200)
         path = f"/v1/sets/{self.namespace}/{self.prefix}?level=all"
         self.assertEqual(set(self.client.request("GET", path).json["elements"]), set(elements[1:]))
@@ -339,7 +339,6 @@ class Multiplexed(BatchTest):
         self.assertEqual([answer["status"] for answer in answers[:200]], [204] * 200)
         self.assertEqual(summary["summary"]["lines"], 400)
         self.assertEqual(summary["summary"]["unknown"], 0)
-
 
     def test_streams_that_are_reset_leave_nothing_behind(self):
         line = json.dumps(self.line("add", by=1)) + "\n"

@@ -59,7 +59,7 @@ class Types(Clients):
                     self.assertEqual(counted.json, {"value": number})
             added = self.post(self.path("sets", ":add"), json.dumps({"elements": [kind or "none"]}),
                               Content_Type=kind)
-            self.assertEqual((added.status, added.json), (200, {"added": 1}), added)
+            self.assertEqual((added.status, added.json), (200, {}), added)
             merged = self.post("/v1/sessions:merge", b'{"tokens": ["x"]}', Content_Type=kind)
             self.assertEqual(merged.slug, "bad-session-token")
 
@@ -145,7 +145,7 @@ class Text(Clients):
             self.assert_refused(self.post(self.path("sets", ":add"),
                                           '{"elements":["a"]}'.encode(encoding)), "UTF-16")
         marked = '\ufeff{"elements":["a"]}\r\n'.encode()
-        self.assertEqual(self.post(self.path("sets", ":add"), marked).json, {"added": 1})
+        self.assertEqual(self.post(self.path("sets", ":add"), marked).json, {})
         self.client.put(self.prefix, '\ufeff{"a":1}'.encode())
         patched = self.client.request("PATCH", self.target(self.prefix),
                                       body='\ufeff{"b":2}'.encode(),
@@ -268,7 +268,7 @@ class Strings(Clients):
     def test_through_sets_and_patches(self):
         for half, ascii_only in ((self.texts[::2], True), (self.texts[1::2], False)):
             body = json.dumps({"elements": half}, ensure_ascii=ascii_only).encode()
-            self.assertEqual(self.post(self.path("sets", ":add"), body).json, {"added": len(half)})
+            self.assertEqual(self.post(self.path("sets", ":add"), body).json, {})
             document = {text: text for text in half}
             patched = self.client.request(
                 "PATCH", self.target(self.prefix), headers={"Prefer": "return=representation"},

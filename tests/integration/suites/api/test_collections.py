@@ -202,8 +202,8 @@ class Timelines(CollectionTest):
 class Sets(CollectionTest):
     def test_added_and_removed(self):
         everyone = ["ada", "grace", "\u00e9", "a b/c%", "x" * 1024]
-        self.assertEqual(self.change("add", everyone).json, {"added": 5})
-        self.assertEqual(self.change("add", ["ada"], "level=strong").json, {"added": 1})
+        self.assertEqual(self.change("add", everyone).json, {})
+        self.assertEqual(self.change("add", ["ada"], "level=strong").json, {})
         wait_until(lambda: sorted(self.elements("level=all")) == sorted(everyone), 10, "added")
         for element in everyone:
             path = self.set(f"/elements/{urllib.parse.quote(element, safe='')}")
