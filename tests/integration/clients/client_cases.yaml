@@ -414,7 +414,7 @@ cases:
     - {items: [bank, $k], order: key-desc, after: "${k}00010", gives: [["${k}00011", "00011"]]}
     - {keys: [bank, $k], after: "${k}00001", before: "${k}00005", gives: ["${k}00002", "${k}00004"]}
     - {keys: [bank, $k], after: "${k}00001", before: "${k}00005", order: key-desc, gives: ["${k}00004", "${k}00002"]}
-    - {keys: [bank, $k], after: "${k}00005", before: "${k}00001", gives: []}
+    - {keys: [bank, $k], after: "${k}00005", before: "${k}00005", gives: []}
 
   a listing keeps its order and its end beyond its first page:
     steps:

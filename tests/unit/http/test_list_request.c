@@ -101,6 +101,36 @@ TEST(cursors_are_for_their_listing)
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CURSOR);
 }
 
+TEST(a_cursor_may_come_with_its_own_bounds)
+{
+    static const struct {
+        const char *query;
+        bool is_descending, is_valid;
+    } rows[] = {
+        {"after=a&before=z", false, true},
+        {"after=m", false, true},
+        {"before=z", false, true},
+        {"after=n&before=z", false, false},
+        {"after=a&before=y", false, false},
+        {"order=key-desc&after=a&before=z", true, true},
+        {"order=key-desc&after=a&before=l", true, false},
+    };
+    char cursor[QUO_LIST_CURSOR_MAX], target[QUO_LIST_CURSOR_MAX + 64];
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        const struct quo_list_scope scope = {map, 1, {NULL, 0}, rows[i].is_descending};
+        const int len = (int)quo_list_cursor_format_sorted(
+            &scope, quo_slice_of("m"), quo_slice_of(rows[i].is_descending ? "a" : "z"), cursor);
+
+        snprintf(target, sizeof target, "/v1/kv/default?%s&cursor=%.*s", rows[i].query, len,
+                 cursor);
+        assert_int_equal(parse(target, NULL), rows[i].is_valid);
+        assert_int_equal(problem.type,
+                         rows[i].is_valid ? QUO_PROBLEM_NONE : QUO_PROBLEM_BAD_CURSOR);
+        assert_int_equal(parsed.place.after[0], 'm');
+    }
+}
+
 TEST(names_are_listed_in_kinds_that_have_them)
 {
     map->namespaces[0].kind = QUO_KIND_MIXED;
@@ -152,11 +182,10 @@ TEST(an_order_can_be_asked_for)
         {"values=0&prefix=a", true, false, false, ""},
         {"after=b%2F", true, true, false, "b/"},
         {"prefix=a&after=ab", true, true, false, "ab"},
-        {"prefix=b&after=ab", true, true, false, ""},
+        {"after=a&before=a", true, true, false, "a"},
         {"prefix=a/&after=a/b%252F", true, true, false, "a/b%2F"},
         {"before=b", true, true, false, ""},
         {"order=key-desc&after=a&before=b", true, true, false, "b"},
-        {"order=key-desc&prefix=b&before=a", true, true, false, "b"},
         {"wait=1s", true, true, false, ""},
     };
     char target[100];
@@ -187,6 +216,10 @@ TEST(what_is_wrong_has_its_problem)
         {"/v1/kv/default?before=%2", NULL, QUO_PROBLEM_BAD_QUERY, "broken percent-escape"},
         {"/v1/kv/default?prefix=a/&after=a%252Fb", NULL, QUO_PROBLEM_BAD_QUERY, "encoded twice"},
         {"/v1/kv/default?prefix=a/&before=a%252F", NULL, QUO_PROBLEM_BAD_QUERY, "encoded twice"},
+        {"/v1/kv/default?prefix=a/&after=2027", NULL, QUO_PROBLEM_BAD_QUERY, "whole key"},
+        {"/v1/kv/default?prefix=a/&before=a", NULL, QUO_PROBLEM_BAD_QUERY, "whole key"},
+        {"/v1/kv/default?after=b&before=a", NULL, QUO_PROBLEM_BAD_QUERY, "Swap"},
+        {"/v1/kv/default?after=ab&before=a&order=key-desc", NULL, QUO_PROBLEM_BAD_QUERY, "Swap"},
         {"/v1/kv/default?order=size", NULL, QUO_PROBLEM_BAD_QUERY, "key or key-desc was expected"},
         {"/v1/kv/default?values=2", NULL, QUO_PROBLEM_BAD_QUERY, "1, bytes or 0"},
         {"/v1/kv/default?wait=6m", NULL, QUO_PROBLEM_BAD_QUERY, "5m at most"},
