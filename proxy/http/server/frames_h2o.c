@@ -5,6 +5,7 @@
 #include <h2o.h>
 #include <h2o/http2.h>
 #include <h2o/http2_internal.h>
+#include <pthread.h>
 
 #include "proxy/http/server/server_h2o.h"
 
@@ -62,15 +63,36 @@ static bool must_skip(h2o_http2_conn_t *conn, const h2o_http2_frame_t *frame)
     return frame->type > H2O_HTTP2_FRAME_TYPE_CONTINUATION;
 }
 
-/* Reads the next frame's header if all of the frame has come. Within a header block, the library
- * itself refuses everything but the block's next piece. */
+/* Reads the next frame's header if all of the frame has come. */
 static bool peek_frame(const h2o_http2_conn_t *conn, const uint8_t *bytes, size_t len,
                        h2o_http2_frame_t *ret)
 {
     const char *err;
 
-    return quo_connection_of_socket(conn->sock)->is_greeted && conn->_headers_unparsed == NULL &&
+    return quo_connection_of_socket(conn->sock)->is_greeted &&
            h2o_http2_decode_frame(ret, bytes, len, &H2O_HTTP2_SETTINGS_HOST, &err) > 0;
+}
+
+/* Returns 0 if the library gets the frame, the frame's size if it is skipped, or an error that ends
+ * the connection. */
+static ssize_t prepare_for_frame(h2o_http2_conn_t *conn, const h2o_http2_frame_t *frame)
+{
+    struct quo_connection *connection = quo_connection_of_socket(conn->sock);
+
+    /* Within a header block, the library refuses everything but a CONTINUATION. It would take one
+     * of another stream for trailers, and run that unfinished request (h2o's commit 5522e8775). */
+    if (conn->_headers_unparsed != NULL)
+        return frame->stream_id == connection->block_stream ? 0 : H2O_HTTP2_ERROR_PROTOCOL;
+    if (must_skip(conn, frame))
+        return (ssize_t)(H2O_HTTP2_FRAME_HEADER_SIZE + frame->length);
+    if (frame->type == H2O_HTTP2_FRAME_TYPE_SETTINGS)
+        prepare_for_settings(conn, frame);
+    if (frame->type == H2O_HTTP2_FRAME_TYPE_HEADERS) {
+        connection->block_stream = frame->stream_id;
+        quo_http2_note_trailers(connection->http,
+                                h2o_http2_conn_get_stream(conn, frame->stream_id));
+    }
+    return 0;
 }
 
 /* The library refuses a request when it counts more than LIBRARY_MAX, so it is shown fewer than
@@ -83,17 +105,10 @@ static ssize_t decode_frame(h2o_http2_conn_t *conn, const uint8_t *bytes, size_t
     const size_t written = conn->_write.buf->size;
     const bool is_greeting = !connection->is_greeted;
     h2o_http2_frame_t frame;
-    ssize_t taken;
+    ssize_t taken = peek_frame(conn, bytes, len, &frame) ? prepare_for_frame(conn, &frame) : 0;
 
-    if (peek_frame(conn, bytes, len, &frame)) {
-        if (must_skip(conn, &frame))
-            return (ssize_t)(H2O_HTTP2_FRAME_HEADER_SIZE + frame.length);
-        if (frame.type == H2O_HTTP2_FRAME_TYPE_SETTINGS)
-            prepare_for_settings(conn, &frame);
-        if (frame.type == H2O_HTTP2_FRAME_TYPE_HEADERS)
-            quo_http2_note_trailers(connection->http,
-                                    h2o_http2_conn_get_stream(conn, frame.stream_id));
-    }
+    if (taken != 0)
+        return taken;
     conn->num_streams.pull.open -= hidden;
     taken = connection->library_decode(conn, bytes, len, err);
     conn->num_streams.pull.open += hidden;
@@ -109,8 +124,18 @@ static ssize_t decode_frame(h2o_http2_conn_t *conn, const uint8_t *bytes, size_t
     return taken;
 }
 
+/* The library decodes this header of an abandoned draft into up to eight bytes for each bit, which
+ * no limit counts. It no longer does since h2o's commit 9b8dff4cc. */
+static void refuse_cache_digests(void)
+{
+    H2O_TOKEN_CACHE_DIGEST->http2_should_reject = 1;
+}
+
 void quo_http2_wrap_decoder(struct quo_connection *connection, h2o_http2_conn_t *conn)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    pthread_once(&once, refuse_cache_digests);
     connection->library_decode = conn->_read_expect;
     conn->_read_expect = decode_frame;
 }

@@ -11,13 +11,14 @@ from client import target
 from cluster import ANSWER_SECONDS, BUSY_DISK, wait_until
 from http2 import DATA, END_HEADERS, END_STREAM, HEADERS, text
 from security.certificates import TlsTest
-from traffic.conversation import (DEFAULT_WINDOW, FIRST_WINDOW, FRAME_SIZE, PRIORITY, TABLE_SIZE,
-                                  WINDOW_MAX, Conversation, Stream, header_block)
+from traffic.conversation import (CONTINUATION, DEFAULT_WINDOW, FIRST_WINDOW, FRAME_SIZE, PRIORITY,
+                                  TABLE_SIZE, WINDOW_MAX, Conversation, Stream, header_block)
 
 SIZES = 0, 1, 1000, 16384, DEFAULT_WINDOW, 200_000
 BUFFERS = 4096, 6000, 8192, 32768  # These decide which of the proxy's writes has to wait.
 CONVERSATIONS, STEPS = 30, 60
 PRIORITY_UPDATE = 0x10
+PROTOCOL_ERROR = 0x1
 
 
 def value_of(size):
@@ -264,6 +265,31 @@ class Plain(TlsTest):
                 talk.send(HEADERS, END_HEADERS | END_STREAM, number, head + field)
                 talk.read_until(lambda: not stream.is_open)
                 self.assertEqual(stream.status, 400)
+
+    def test_a_continuation_on_another_stream_ends_no_upload(self):
+        with self.converse() as talk:
+            stream = talk.request("PUT", self.target(self.prefix), has_body=True)
+            talk.send(DATA, 0, stream.number, b"half")
+            talk.send(HEADERS, END_STREAM, stream.number + 2)
+            talk.send(CONTINUATION, END_HEADERS, stream.number)
+            talk.read_until(lambda: talk.goodbye or not stream.is_open)
+            self.assertEqual(talk.goodbye, struct.pack(">I", PROTOCOL_ERROR))
+        self.assertEqual(self.client.get(self.prefix).status, 404)
+
+    def test_a_setting_that_overflows_a_window_stops_nobody(self):
+        with self.converse() as talk:
+            stream = talk.request("PUT", self.target(self.prefix), has_body=True)
+            talk.grant(stream, WINDOW_MAX - DEFAULT_WINDOW)
+            talk.set((FIRST_WINDOW, DEFAULT_WINDOW + 1))
+            talk.send_body(stream, b"whole")
+            talk.read_until(lambda: not stream.is_open)
+        self.assertEqual(self.client.get(self.prefix).body, b"whole")
+
+    def test_a_cache_digest_is_not_decoded(self):
+        with self.converse() as talk:
+            stream = talk.request("GET", path_of(1), ("cache-digest", "AeLA"))
+            talk.read_until(lambda: talk.goodbye or not stream.is_open)
+            self.assertEqual(talk.goodbye, struct.pack(">I", PROTOCOL_ERROR))
 
     def test_odd_requests_stop_nobody(self):
         get = [(":method", "GET"), (":scheme", "http")]
