@@ -201,6 +201,8 @@ void quo_answer_set_value_body(struct quo_answer *answer, const struct quo_recor
         quo_answer_add_header(answer, "content-type", quo_slice_of("application/octet-stream"));
     /* A client stored these bytes, so browsers must not guess that they are a page of this site. */
     quo_answer_add_header(answer, "x-content-type-options", quo_slice_of("nosniff"));
+    /* Otherwise any page could load the value as an image or a script, which needs no CORS. */
+    quo_answer_add_header(answer, "cross-origin-resource-policy", quo_slice_of("same-origin"));
     /* A stored page must not run scripts with the rights of its reader either. */
     if (!is_browser_safe_type(record->content_type))
         quo_answer_add_header(answer, "content-security-policy", quo_slice_of("sandbox"));

@@ -10,7 +10,7 @@
 
 #define QUO_HTTP_BATCH_TYPE "application/x-ndjson"
 
-#define QUO_ANSWER_HEADERS_MAX 20u
+#define QUO_ANSWER_HEADERS_MAX 22u
 /* This is room for one path, since only one header holds a path, and for the other values. */
 #define QUO_ANSWER_TEXT_MAX (QUO_OPERATION_PATH_MAX + QUO_RECEIPT_MAX + QUO_TOKEN_TEXT_MAX + 1024u)
 

@@ -47,6 +47,7 @@ void quo_answer_add_cors_headers(struct quo_answer *answer, struct quo_slice ori
     if (allowed == NULL || answer->status != 204) {
         quo_answer_add_header(answer, "access-control-expose-headers",
                               quo_slice_of(ANSWER_HEADERS));
+        quo_answer_add_header(answer, "timing-allow-origin", origin);
         return;
     }
     quo_answer_add_header(answer, "access-control-allow-methods", allowed->value);

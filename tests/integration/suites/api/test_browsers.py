@@ -119,6 +119,13 @@ class Pages(ClusterTest):
         self.assertEqual(self.client.request(
             "GET", f"/v1/timelines/social/{self.prefix}").json["entries"], [])
 
+    def test_only_a_page_that_is_let_in_can_embed_or_time_a_value(self):
+        self.client.put(self.prefix, b"image")
+        for origin, allowed in (APP, APP), (STRANGER, None):
+            headers = self.client.get(self.prefix, headers={"Origin": origin}).headers
+            self.assertEqual(headers["Timing-Allow-Origin"], allowed)
+            self.assertEqual(headers["Cross-Origin-Resource-Policy"], "same-origin")
+
     def test_caches_keep_pages_apart(self):
         for headers in ({}, {"Origin": APP}, {"Origin": STRANGER}):
             self.assertIn("origin", words(self.client.get("x", headers=headers), "Vary"))
@@ -140,7 +147,7 @@ class Pages(ClusterTest):
                               words(answer, "Access-Control-Allow-Headers"))
         answer = self.client.get("x", headers={"Origin": APP})
         own = PLAIN_ANSWER_HEADERS | {"vary", "x-content-type-options", "content-security-policy",
-                                      "referrer-policy"}
+                                      "referrer-policy", "cross-origin-resource-policy"}
         self.assertIn("etag", CONTRACT.fields)
         self.assertEqual(set(CONTRACT.fields) - own -
                          words(answer, "Access-Control-Expose-Headers"), set())
