@@ -24,7 +24,7 @@ const url = process.argv[2], elements = {};
 const $ = (id) => elements[id] ??= new Node();
 const proxy = (path, options) => fetch(url + path, options);
 const page = vm.createContext({ Node, URLSearchParams, AbortSignal, Headers, fetch: proxy,
-    addEventListener() {}, clearTimeout() {}, sessionStorage: { getItem() {}, removeItem() {} },
+    location: { pathname: '/' }, addEventListener() {}, clearTimeout() {}, sessionStorage: { getItem() {}, removeItem() {} },
     document: { hidden: true, getElementById: $, addEventListener() {}, querySelector() {},
         querySelectorAll: () => [], createElementNS: (_, tag) => Object.assign(new Node(), { tag }) } });
 const html = await (await proxy('/', { headers: { Accept: 'text/html' } })).text();
@@ -62,6 +62,13 @@ for (const [kind, rest, body] of [['timeline', '', 'x'], ['set', ':add', '{"elem
     await page.listKeys('social', 'odd', kind);
     assert.deepEqual($('keys').all('th').map((one) => one.textContent), [`odd-${kind}`]);
 }
+assert.deepEqual(['back\\slash', ' lead ', '\\\x1b'].map(page.readable),
+    ['back\\slash', String.raw`\u{20}lead\u{20}`, String.raw`\\\u{1b}`]);
+page.showSummary('All is well', true, true, ['A disk is nearly full.']);
+assert.equal($('summary').className, 'summary warning');
+assert.doesNotMatch(page.usageRow({ name: 'bank', closed_by: 'restore', bytes: 0, bytes_max: null })
+    .textContent, /namespace open/);
+assert.match(vm.runInContext('MEANINGS.stable', page)('yes', { n: '1' }), /only node/);
 const shown = (text) => Array.from(page.describeValue(text), (one) => one.textContent);
 assert.deepEqual(shown('a\n\u202e"\\n"'), ['a\n\\u{202e}"\\n"']);
 // A joiner stays where it shapes the text, and is escaped where it would only hide.

@@ -31,12 +31,17 @@ function measure(name, part) {
   return line;
 }
 
+// A web server may offer the proxy below a path. Two slashes would begin the name of another host.
+const BASE = location.pathname.replace(/\/+/g, '/').replace(/\/$/, '');
+
 async function ask(path, options = {}) {
   const token = sessionStorage.getItem('token');
   const headers = {...options.headers, ...(token && {Authorization: `Bearer ${token}`})};
-  const answer = await fetch(path, {cache: 'no-store', ...options, headers});
+  const isHere = path.startsWith('/');
+  const answer = await fetch(isHere ? BASE + path : path,
+    {cache: 'no-store', ...options, headers});
   // A proxy in another region may not know a token that is good here.
-  if (path.startsWith('/')) noticeRefusal(answer.status, token);
+  if (isHere) noticeRefusal(answer.status, token);
   return answer;
 }
 
@@ -67,7 +72,7 @@ function problemOf({status, text}) {
 // full stop, so each gets its own paragraph.
 function explain(problem, lead = '') {
   const link = problem.type?.startsWith('/problems/') ?
-    [make('a', {href: problem.type, target: '_blank'}, 'More about this problem')] : [];
+    [make('a', {href: BASE + problem.type, target: '_blank'}, 'More about this problem')] : [];
   return [make('strong', {class: 'bad'}, `${lead}${problem.title}.`), problem.detail, problem.do,
     ...link].filter(Boolean).map(part => make('p', {}, part));
 }
@@ -77,7 +82,9 @@ function explain(problem, lead = '') {
 const NEEDED = new RegExp(String.raw`((?<=[^\p{ASCII}\p{C}\p{sc=Latin}])\p{Join_Control}` +
   String.raw`(?=[^\p{ASCII}\p{C}])|\u{1f3f4}[\u{e0061}-\u{e007a}]{4,6}\u{e007f})`, 'u');
 const escapeSign = sign => sign === '\\' ? '\\\\' : `\\u{${sign.codePointAt(0).toString(16)}}`;
-const escaped = (text, hidden = /[\p{C}\p{Zl}\p{Zp}\\]/gu) => text.split(NEEDED)
+// In a name, so are spaces at its ends. A backslash is doubled only where an escape could be meant.
+const HIDDEN = /[\p{C}\p{Zl}\p{Zp}]|^ | $|\\(?=\\*(?:u\{|[\p{C}\p{Zl}\p{Zp}]| $))/gu;
+const escaped = (text, hidden = HIDDEN) => text.split(NEEDED)
   .map((part, i) => i % 2 ? part : part.replace(hidden, escapeSign)).join('');
 
 const hex = bytes => Array.from(bytes, byte => byte.toString(16).padStart(2, '0')).join('');

@@ -91,9 +91,10 @@ async function measureStaleness(place) {
 
 $('compare').addEventListener('click', () => useForm(async ({ns, key}) => {
   for (const id of ['costs', 'reasons', 'answer', 'replicas']) $(id).replaceChildren();
-  $('compared').textContent = `namespace ${ns.name}`;
+  $('compared').textContent = `namespace ${ns.name}, at ${new Date().toLocaleTimeString()}`;
   $('staleness').textContent = 'Measuring …';
   $('comparison').hidden = false;
+  $('comparison').scrollIntoView({block: 'nearest'});
   // A new key, so that nobody's value is overwritten. It begins as the one in the form does,
   // because a token may have rights to some prefixes only.
   const place = {ns, key: `${key}~compare-${random()}`, ttl: '1m'};

@@ -12,6 +12,15 @@ function startAgain(kept = {}) {
   location.reload();
 }
 
+// Back can bring a page out of the browser's cache, with all that an earlier token could see.
+const tokenAtLoad = sessionStorage.getItem('token');
+addEventListener('pageshow', event => {
+  if (!event.persisted || sessionStorage.getItem('token') === tokenAtLoad) return;
+  isLeaving = true;
+  document.body.hidden = true;
+  location.reload();
+});
+
 // `token` is the one that the request had, if any.
 function noticeRefusal(status, token) {
   if (!token && [401, 403].includes(status)) $('login').hidden = false;
@@ -24,6 +33,7 @@ function showLogin() {
   sessionStorage.removeItem('refusal');
   $('token-refused').textContent = refusal ?? '';
   $('login').hidden = !refusal;
+  if (refusal) $('token').focus();
   $('signed-in').hidden = !token;
   if (token) $('who').textContent = 'Signed in with a token';
 }

@@ -15,33 +15,35 @@ const chosen = () => namespaces.find(one => one.name === $('ns').value) ||
   {name: $('ns').value, n: 3, rs: 2, ws: 2, timeout_ms: 0};
 /** @type {() => HTMLInputElement} */
 const checkedLevel = () => document.querySelector('#levels :checked');
-const level = () => checkedLevel().value;
+// A number takes the place of the level, which is chosen again when the number is deleted.
+let lastLevel = 'strong';
+const level = () => checkedLevel()?.value ?? lastLevel;
 
-// How many nodes a request at this level waits for.
+// The fewest and the most nodes that a request at this level waits for.
 function waitsFor(name) {
-  const {n, rs, ws} = chosen();
-  return {session: rs, quorum: rs, strong: ws, all: n}[name] || 1;
+  const {n, rs, ws} = chosen(), most = Math.max(rs, ws);
+  return {eventual: [1, 1], bounded: [1, rs], session: [1, most], all: [n, n]}[name] ??
+    [Math.min(rs, ws), most];
 }
 
 function showLevels() {
   const {n} = chosen();
-  const checked = checkedLevel();
-  const before = checked ? checked.value : 'strong';
+  lastLevel = level();
   const cards = Object.entries(PROMISES).map(([name, promise]) => {
-    const count = waitsFor(name);
+    const [least, most] = waitsFor(name), count = least === most ? least : `${least} to ${most}`;
     const radio = make('input', {type: 'radio', name: 'level', value: name,
-      ...(name === before && {checked: ''})});
+      ...(name === lastLevel && !$('count').value && {checked: ''})});
     return make('label', {class: `level ${name}`},
       make('span', {class: 'dots', title: `waits for ${count} of ${n}`, 'aria-hidden': 'true'},
-        '●'.repeat(count) + '○'.repeat(n - count)),
+        '●'.repeat(least) + '◐'.repeat(most - least) + '○'.repeat(n - most)),
       radio, make('b', {}, name), make('span', {class: 'aside'}, ` waits for ${count} of ${n}.`),
       make('small', {}, promise));
   });
   $('levels').replaceChildren($('levels').firstElementChild, ...cards);
 }
 $('ns').addEventListener('change', showLevels);
-// A number takes the place of the level, until a level is chosen again.
-$('levels').addEventListener('click', () => { $('count').value = ''; });
+$('count').addEventListener('input', showLevels);
+$('levels').addEventListener('change', () => { $('count').value = ''; });
 
 // What each member of a receipt means; `of` is its value.
 const nodes = of => plural(of, 'node');
@@ -59,8 +61,9 @@ const MEANINGS = {
     `The proxy waited for the nodes ${of} times, one after the other.`,
   hedges: of => `The proxy asked ${plural(of, 'extra node')}, because one was slow.`,
   version: () => 'The name of this version of the value. It is also its ETag.',
-  stable: of => of === 'yes' ? 'A majority has this version, so no single failure loses it.' :
-    'It is not certain yet that a majority has this version.',
+  stable: (of, {n}) => of !== 'yes' ? 'It is not certain yet that a majority has this version.' :
+    n === '1' ? 'The only node has this version. If its disk is lost, so is the value.' :
+      'A majority has this version, so no single failure loses it.',
   repaired: of => of === 'yes' ? 'Nodes that lacked the newest value were given it first.' :
     'No node had to be repaired first.',
   namespace: of => `The write went to the namespace with the id ${of}.`,
@@ -176,8 +179,16 @@ function remedies({type, operation}) {
   }), said];
 }
 
-function describeFailure(method, answer) {
+// The proxy's advice is for programs, and names parameters that this form does not have.
+function adviceFor(method, name, problem) {
+  if (method === 'PUT' && name === 'bounded') return 'Choose another level to write.';
+  if (problem.type !== '/problems/bad-session-token') return problem.do;
+  return 'This happens after the cluster was reset. Begin a new session.';
+}
+
+function describeFailure(method, name, answer) {
   const problem = problemOf(answer);
+  problem.do = adviceFor(method, name, problem);
   const lead = method === 'GET' ? '' :
     answer.isUnsent || problem.outcome === 'not-applied' ? 'Nothing was written. ' :
       problem.outcome === 'applied' ? `${FATES.applied} ` : 'The write may have taken effect. ';
@@ -194,11 +205,14 @@ function describeValue(text) {
     `The value goes on. Only its first ${plural(SHOWN_CHARACTERS_MAX, 'character')} are shown.`)];
 }
 
-function describeSuccess(method, name, answer) {
+function describeSuccess({ns}, method, name, answer) {
   const first = method === 'PUT' ? 'Written.' :
     answer.status === 404 ? 'There is no such key.' : 'Found.';
   return [make('p', {}, make('strong', {}, first), ` It took ${milliseconds(answer.ms)}.`),
     ...(method === 'GET' && answer.status === 200 ? describeValue(answer.text) : []),
+    ...(answer.status === 404 && ns.kind === 'crdt' ? [make('p', {}, 'A counter, timeline or ' +
+      'set may have this name. This form reads only keys, and the list below shows the rest.')] :
+      []),
     ...(answer.receipt.n ? [copies(method, name, answer.receipt)] : []),
     ...(method === 'PUT' && 2 * answer.receipt.w <= answer.receipt.n ? [make('p', {class: 'faint'},
       'This form keeps a session, whose writes wait for a majority while one is near.')] : [])];
@@ -211,12 +225,15 @@ const caption = place => make('p', {class: 'faint'},
 function showAnswer(place, method, name, answer) {
   const explained = Object.entries(answer.receipt).map(([member, of]) => make('div', {},
     make('dt', {}, `${member}: ${of}`),
-    make('dd', {}, member in MEANINGS ? MEANINGS[member](of) : '')));
+    make('dd', {}, member in MEANINGS ? MEANINGS[member](of, answer.receipt) : '')));
   $('answer').replaceChildren(caption(place),
-    ...(answer.ok ? describeSuccess(method, name, answer) : describeFailure(method, answer)),
+    ...(answer.ok ? describeSuccess(place, method, name, answer) :
+      describeFailure(method, name, answer)),
     ...(explained.length ? [make('details', answer.ok ? {open: ''} : {},
       make('summary', {}, 'The receipt: what the nodes have confirmed'),
       make('dl', {}, ...explained))] : []));
+  // On a phone the answer is below the screen. Its first lines are enough, so the form stays near.
+  $('answer').children[1].scrollIntoView({block: 'nearest'});
 }
 
 let isBusy = false;

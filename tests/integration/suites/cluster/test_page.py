@@ -301,6 +301,17 @@ class Form(ClusterTest):
         self.assertNotIn("the newest", said)
         self.assertIn("node-1uncertain", said)
 
+    def test_a_number_takes_the_place_of_the_level(self):
+        self.tab.run("document.querySelector('#levels [value=bounded]').click()")
+        self.assertIn("bounded waits for 1 to 2 of 3", self.tab.text("levels"))
+        self.press("write", "answer", "Choose another level to write.")
+        self.assertTrue(self.tab.run(
+            "$('answer').children[1].getBoundingClientRect().bottom <= innerHeight + 1"))
+        for number, chosen in ("3", None), ("", "bounded"):
+            self.assertEqual(self.tab.run(
+                f"$('count').value = '{number}'; $('count').dispatchEvent(new Event('input'));"
+                "checkedLevel()?.value"), chosen)
+
     def test_a_hidden_tab_has_no_verdict(self):
         wait_until(lambda: self.tab.run("document.title") != "Quorate", 60, "it has a verdict")
         self.tab.run("Object.defineProperty(document, 'hidden', {value: true});"
@@ -321,6 +332,11 @@ class Form(ClusterTest):
             self.tab.enter("key", self.prefix)
             self.see("answer", "private")
 
+        def is_back():
+            with contextlib.suppress(AssertionError):
+                return self.tab.run("location.search") == ""
+            return False
+
         def assert_signed_out():
             self.see("summary", "This page needs a token.")
             self.assertEqual(self.tab.run("[sessionStorage.length, $('login').hidden,"
@@ -335,8 +351,15 @@ class Form(ClusterTest):
         self.see("token-refused", "That is not a token.")
         self.tab.enter("token", TOKENS["gone"])
         self.see("token-refused", "The proxy refused that token.")
+        self.assertEqual(self.tab.run("document.activeElement.id"), "token")
         sign_in_and_read()
+        # Back leads to the first page, which the browser has kept as it was.
+        self.tab.call("Page.navigate", url=self.tab.run("location.href") + "?second")
+        self.see("who", "Signed in as writer")
         self.tab.run("$('sign-out').click()")
+        assert_signed_out()
+        self.tab.run("history.back()")
+        wait_until(is_back, 60, "the first page is shown")
         assert_signed_out()
         sign_in_and_read()
         guard(f"identities = ( {IDENTITIES[0]} );")
