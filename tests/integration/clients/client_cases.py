@@ -126,6 +126,7 @@ class Play:
             "hex": lambda: bytes.fromhex(inner), "iterator": lambda: iter(inner),
             "times": lambda: inner[0] * inner[1], "joined": lambda: sum(inner[1:], inner[0]),
             "bytes": lambda: inner.encode(), "function": lambda: id,
+            "reads": lambda: lambda draft: draft.get("bank", "k"),
             "line": lambda: self.line(inner), "appends": lambda: self.appending(*inner),
             "undefined": lambda: javascript.UNDEFINED if self.test.program else None}
         if value.tag == "joined" and not isinstance(inner[0], list):

@@ -27,6 +27,7 @@
 #   age      the cluster's clock seems to move on by so many seconds
 #   sent     waits for so many requests since then, and gives all
 # Tags make values: !hex, !bytes, !iterator, !times [N, TEXT], !each [N, VALUE with $i], !joined, !function, !undefined.
+#   !reads is a function for transact() that reads a key.
 #   !line {OP: ARGUMENTS, OPTIONS} is a Line. !appends [TEXT, STEPS] is a function for update(): it plays its next step,
 #   and returns the old value with the text behind it.
 # Others compare: !between [LEAST, MOST], !matches PATTERN, !unordered [LIST], !unlike [VALUE].
@@ -176,6 +177,15 @@ arguments:
             [{op: delete-timeline, ns: social, key: k, before: !undefined ""}]]
   id of transaction: &needs_a_booking
     wrong: [~, !undefined "", "", order-1]
+  id of transact:
+    right: [order-1]
+    wrong: [~, !undefined "", ""]
+  function of transact:
+    right: [!reads ""]
+    wrong: [~, x]
+  attempts:
+    right: [~, 1]
+    wrong: [0, 1.5]
   old_marker: *needs_a_booking
   after of statement: &time
     right: [~, 2027-01, "2027-01-31T12:00:00.000000Z"]

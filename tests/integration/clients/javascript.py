@@ -22,6 +22,7 @@ import shutil
 import subprocess
 import sys
 import threading
+import types
 from typing import Any, Callable, Iterator
 
 import beat
@@ -268,6 +269,24 @@ class Client:
                 yield taken.get() or holder.result()
             finally:
                 over.set()
+
+    def transact(self, function: Any, **options: Any) -> Any:
+        def work(given: Reply) -> Any:
+            try:
+                return function(types.SimpleNamespace(**{
+                    name: functools.partial(self.program.call, given["draft"], name)
+                    for name in ("get", "write")}))
+            except Exception as error:
+                raised.append(error)
+                raise
+        raised: list[Exception] = []
+        try:
+            done = self.program.call(self.target, "transact",
+                                     Function(work) if callable(function) else function,
+                                     _options(options))
+        except AssertionError as crash:  # The function's own error has come back as a text.
+            raise raised[-1] if raised else crash
+        return quorate.Committed(done.get("value"), done["results"], done["wasMadeBefore"])
 
     def __getattr__(self, name: str) -> Any:
         if name in ("token", "was_reset"):

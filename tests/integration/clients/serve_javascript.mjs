@@ -50,6 +50,8 @@ function pack(name, value) {
         return targets.push(value) - 1;
     if (value?.lost instanceof AbortSignal && !value.target) // This is a lock.
         return { ...value, target: targets.push(value) - 1 };
+    if (typeof value?.write === 'function') // This is a draft.
+        return { draft: targets.push(value) - 1 };
     if (value instanceof Receipt)
         return { $receipt: { ...value, fellBack: value.fellBack, waitedFor: value.waitedFor,
             waited: value.waited } };
@@ -69,7 +71,7 @@ async function answer(line) {
         reply = { result: keep(await targets[target][method](...withLines(given))) };
     } catch (error) {
         reply = error instanceof QuorateError ? { error: { ...error } } :
-            { crash: error.name, text: error.stack ?? error.message };
+            { crash: error.name ?? 'Error', text: error.stack ?? String(error) };
     }
     send(JSON.stringify({ number, ...reply }, pack));
 }

@@ -191,6 +191,18 @@ class UncoveredPayment(Payment):
     funds, states = 20, {"": [20, 0], "O": [120, 0], "OC": [40, 80]}
 
 
+class Transact(Payment):
+    """It writes the payee's balance from what it has read."""
+
+    def call(self, q: Any, **again: Any) -> None:
+        def pay(draft: Any) -> None:
+            draft.get("bank", self.accounts[0])
+            old = draft.get("bank", self.accounts[1])
+            draft.write(self.lines()[0], {"op": "put", "ns": "bank", "key": self.accounts[1],
+                                          "value": str(int(old.text if old else 0) + 80)})
+        q.transact(pay, marker=f"{self.name}/paid")
+
+
 class PaymentUnderALock(Payment):
     modes = {Mode.LATE, Mode.LOST}  # The wait for a lock outlasts an outage.
 

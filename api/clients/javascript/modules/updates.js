@@ -11,7 +11,7 @@ const UNDONE = { type: 'history-lost', title: 'The outcome of the update is no l
     detail: 'Its idempotency key was used, but a restore may have undone that write.',
     do: 'Read the value, and update it with a new key if your change is missing.' };
 // After a conflict, update() waits up to this long; the limit doubles with each one.
-const CONFLICT_MIN = 5, CONFLICT_MAX = 200;
+export const CONFLICT_MIN = 5, CONFLICT_MAX = 200;
 
 /** An update's writes have the Idempotency-Keys NAME/0, NAME/1 and so on, each only after the
  * one before was refused. This sends writes that cannot succeed with those keys, up to the

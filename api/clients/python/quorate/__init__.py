@@ -19,16 +19,17 @@ An object may be used by several threads, and after fork(). Its threads are one 
 application a session of their own. AsyncQuorate has the same methods for asyncio.
 """
 from .client import Quorate, Session
+from .drafts import Draft
 from .errors import (ConditionFailed, LevelNotReached, LockLost, MarkerConflict, NotApplied,
                      NotFound, OutcomeUnknown, PaymentIdReused, PositionTooOld, QuorateError)
 from .following import Follower
 from .lines import Line
 from .lock import Lock
-from .results import Booking, Change, Changes, Entry, Receipt, Results, Statement, Value
-from .tasks import AsyncFollower, AsyncLock, AsyncQuorate, AsyncSession
+from .results import Booking, Change, Changes, Committed, Entry, Receipt, Results, Statement, Value
+from .tasks import AsyncDraft, AsyncFollower, AsyncLock, AsyncQuorate, AsyncSession
 
-__all__ = ["AsyncFollower", "AsyncLock", "AsyncQuorate", "AsyncSession", "Booking", "Change",
-           "Changes", "ConditionFailed", "Entry", "Follower", "LevelNotReached", "Line", "Lock",
-           "LockLost", "MarkerConflict", "NotApplied", "NotFound", "OutcomeUnknown",
-           "PaymentIdReused", "PositionTooOld", "Quorate", "QuorateError", "Receipt", "Results",
-           "Session", "Statement", "Value"]
+__all__ = ["AsyncDraft", "AsyncFollower", "AsyncLock", "AsyncQuorate", "AsyncSession", "Booking",
+           "Change", "Changes", "Committed", "ConditionFailed", "Draft", "Entry", "Follower",
+           "LevelNotReached", "Line", "Lock", "LockLost", "MarkerConflict", "NotApplied",
+           "NotFound", "OutcomeUnknown", "PaymentIdReused", "PositionTooOld", "Quorate",
+           "QuorateError", "Receipt", "Results", "Session", "Statement", "Value"]

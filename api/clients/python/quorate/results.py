@@ -145,6 +145,15 @@ class Results(List[Any]):
 
 
 @dataclasses.dataclass(frozen=True)
+class Committed:
+    """What transact() returns: the `value` of its function, and the `results` of its lines."""
+
+    value: Any
+    results: list[Any]
+    was_made_before: bool
+
+
+@dataclasses.dataclass(frozen=True)
 class Booking:
     """An entry of a ledger, with the `balance` after it and the `id` of its payment. Entries are
     numbered from 1. `time` is like "2027-01-31T12:00:00.000000Z", and serves as a cursor."""

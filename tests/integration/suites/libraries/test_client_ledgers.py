@@ -138,6 +138,37 @@ class Python(ClusterTest):
             self.assertEqual([one.number for one in self.q.bookings(*self.ada, order=order)],
                              list(numbers))
 
+    def test_transact_rests_on_one_moment(self):
+        """Between its two reads, a rival changes both keys. Only the second attempt counts."""
+        def rival():
+            self.q.transaction([self.line("add", "a", 1), self.line("add", "b", 1)])
+
+        def play(ending):
+            def function(draft):
+                first = draft.get("bank", self.prefix + "a")
+                if not seen:
+                    rival()
+                seen.append((first and first.text) == draft.get("bank", self.prefix + "b").text)
+                draft.get("bank", self.prefix + "absent")
+                return ending(draft, seen[-1])
+            seen = []
+            done = self.q.transact(function)
+            self.assertEqual(seen, [False, True])
+            return done
+
+        self.assertIs(play(lambda _, is_equal: is_equal).value, True)
+        play(lambda _, is_equal: self.assertTrue(is_equal))
+        self.assertEqual(play(lambda draft, _: draft.write(self.line("add", "c", 1), self.line(
+            "delete", "absent"))).results, [1, None])
+        self.assertEqual(play(lambda draft, _: draft.write(self.line("add", "absent", 7))).results,
+                         [7])
+
+        def always_late(draft):
+            draft.get("bank", self.prefix + "a")
+            rival()
+            draft.write(self.line("put", "a", "0"))
+        self.assertEqual(self.refusal(self.q.transact, always_late, attempts=2).slug, "contention")
+
     def work(self, handler):
         return self.q.process_journal(*self.ada, self.prefix + "cursor", Function(handler))
 
@@ -175,6 +206,10 @@ class Asyncio(ClusterTest):
                 return [quorate.Line.add("bank", "copy", await q.balance("bank", entry.text))]
             await q.transaction([quorate.Line.book("bank", "ada", 5, text="ada")], id="1")
             await q.process_journal("bank", "ada", "cursor", copy)
+
+            async def read(draft):
+                return (await draft.get("bank", "copy")).text
+            self.assertEqual((await q.transact(read)).value, "5")
             return await q.counter("bank", "copy"), [one.id async for one in
                                                      q.bookings("bank", "ada")]
         q = quorate.AsyncQuorate(f"http://127.0.0.1:{self.client.port}", timeout=LONG)
