@@ -571,12 +571,11 @@ cases:
   a null never switches a guard off:
     steps:
     - {put: [bank, $k, old]}
-    - {transaction: [[{op: put, ns: bank, key: $k, key-base64: ~, value: new, if-match: ~}]], raises: NotApplied,
-       error: {slug: bad-body, detail: !matches is null}}
+    - {transaction: [[{op: put, ns: bank, key: $k, key-base64: ~, value: new, if-match: ~}]], raises: TypeError}
+    - {batch: [[{op: add, ns: bank, key: ~, key-base64: bnVsbA==, by: -1, min: ~}]], raises: TypeError}
     - {batch: [[{op: put, ns: bank, key: $k, key-base64: ~, value: new, session-token: ~},
-                {op: add, ns: bank, key: ~, key-base64: bnVsbA==, by: -1},
                 {op: get, ns: bank, key: $k, key-base64: ~}]],
-       gives: [{status: 400}, {status: 400}, {value: old}]}
+       gives: [{status: 400}, {value: old}]}
 
   a changed order says what became of the first:
     steps:
