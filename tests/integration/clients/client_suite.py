@@ -133,6 +133,19 @@ class Suite:
         self.assertEqual(client.get("bank", f"{self.prefix}/paid").text,
                          "adds " + hashlib.sha256(text.encode()).hexdigest()[:32])
 
+    def test_json_under_a_key_of_parts(self):
+        def join(*parts):
+            return self.program.call(0, "joinKey", *parts) if self.program else \
+                quorate.join_key(*parts)
+
+        client, key = Play(self).client, self.prefix + join("a/b", "a%2Fb", 7)
+        self.assertEqual(key, self.prefix + "a%2Fb/a%252Fb/7")
+        for parts in (), ("a", None), ("a", ""):
+            self.assertRaises((TypeError, ValueError), join, *parts)
+        client.put_json("bank", key, {"é": [1, None]}, only_new=True)
+        self.assertEqual((client.get_json("bank", key), client.get("bank", key).content_type),
+                         ({"é": [1, None]}, "application/json"))
+
     def test_a_token_from_the_future_locks_nobody_out(self):
         client, key = Play(self).client, Play(self).do_forget_sessions(None)
         blank = base64.urlsafe_b64decode(

@@ -1,9 +1,10 @@
 // Calls the client for JavaScript as javascript.py says, in Node.js or in a page of a browser.
-import { Line, Quorate, QuorateError, Receipt, Value } from '../../../api/clients/javascript/quorate.js';
+import { Line, Quorate, QuorateError, Receipt, Value, joinKey } from '../../../api/clients/javascript/quorate.js';
 
 const targets = [{
     Quorate: (...given) => new Quorate(...given),
     AbortController: () => new AbortController(),
+    joinKey,
     read: (target, name) => targets[target][name],
 }];
 let send;

@@ -13,6 +13,7 @@ from crossings.row import JOB_KEY, Audit, Row
 WITHOUT_ROW = {
     "close": "it sends nothing",
     "get counter has_element": "each is one read of one name, and the rows look with them",
+    "get_json put_json": "they only convert the value of get and put",
     "balance": "it is a statement of one entry",
     "keys elements merged_entries": "they page as items and entries do, and claim no one moment",
 }

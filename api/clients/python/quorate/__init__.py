@@ -18,6 +18,7 @@ An object may be used by several threads, and after fork(). Its threads are one 
 "session" they read what any of them wrote, through any proxy. session() gives each user of an
 application a session of their own. AsyncQuorate has the same methods for asyncio.
 """
+from .arguments import join_key
 from .client import Quorate, Session
 from .drafts import Draft
 from .errors import (ConditionFailed, LevelNotReached, LockLost, MarkerConflict, NotApplied,
@@ -32,4 +33,5 @@ __all__ = ["AsyncDraft", "AsyncFollower", "AsyncLock", "AsyncQuorate", "AsyncSes
            "Change", "Changes", "Committed", "ConditionFailed", "Draft", "Entry", "Follower",
            "LevelNotReached", "Line", "Lock", "LockLost", "MarkerConflict", "NotApplied",
            "NotFound", "OutcomeUnknown", "PaymentIdReused", "PositionTooOld", "Quorate",
-           "QuorateError", "Receipt", "Results", "Session", "Statement", "Value"]
+           "QuorateError", "Receipt", "Results", "Session", "Statement", "Value",
+           "join_key"]

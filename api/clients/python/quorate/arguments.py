@@ -236,6 +236,16 @@ def _quoted(key: Key) -> str:
     return urllib.parse.quote_from_bytes(_bytes("the key", key), safe="")
 
 
+def join_key(*parts: Union[str, int]) -> str:
+    """Joins the parts of a key by slashes. A slash within a part becomes %2F, and % becomes %25, so
+    no name reaches into the keys of another."""
+    if not parts:
+        raise ValueError("a key should have at least one part")
+    texts = (_matching("a part of the key", str(one) if type(one) is int else one, "(?s).+",
+                       "a whole number, or a text that is not empty") for one in parts)
+    return "/".join(text.replace("%", "%25").replace("/", "%2F") for text in texts)
+
+
 def _path(kind: str, namespace: str) -> str:
     if type(namespace) is not str or not PLAIN_NAME.fullmatch(namespace):
         namespace = _quoted(_matching("the namespace", namespace, r"(?!\.\.?$).+",
