@@ -1,4 +1,4 @@
-/* Plans: plan_body.c parses, plans.c begins and stops them, and plan_answer.c answers. */
+/* Plans as JSON: plan_body.c parses them, and plan_answer.c writes them. */
 #ifndef QUORATE_HTTP_CLUSTER_PLANS_H
 #define QUORATE_HTTP_CLUSTER_PLANS_H
 
@@ -72,13 +72,5 @@ void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char
                               struct quo_move_reports *reports,
                               const struct quo_plan_silence *silences,
                               const struct quo_advice *advice, struct quo_text *text);
-
-/* If a service keeps the state, the nodes need one too, to name that service (handover.h). Calls
- * `done` once they have it, perhaps before it returns. */
-void quo_http_prepare_state(struct quo_http *http, quo_updated_fn *done, void *context);
-
-/* Sets the problem for a change that the store of the cluster's state did not confirm. */
-void quo_problem_for_unstored_change(const struct quo_http *http, enum quo_update_result result,
-                                     struct quo_problem *problem);
 
 #endif

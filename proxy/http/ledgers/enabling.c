@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "proxy/http/cluster/facts.h"
-#include "proxy/http/cluster/plans.h"
+#include "proxy/http/cluster/stored_state.h"
 #include "proxy/http/ledgers/ledgers.h"
 
 constexpr uint32_t GAUGES_MS = 1000;
