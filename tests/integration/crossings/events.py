@@ -3,13 +3,11 @@ then happens. The table lets go of what is still held, and judges."""
 from __future__ import annotations
 
 import contextlib
-import pathlib
 import socket
 import subprocess
 import time
 from typing import Callable, Iterator
 
-import beat
 import releases
 from cluster import FAKETIME, Threads, delaying_relay, die_with_parent, wait_until
 from crossings.calls import NewFollower
@@ -158,13 +156,6 @@ def a_switch_to_the_mirror(table: Table) -> None:
             table.command.run("mirror", table.folder / "state", "--to", url, *RESTORED, step)
 
 
-def _has_unread_bytes(port: int) -> bool:
-    """A line has the local and the other address, the state, and the lengths of both queues."""
-    lines = map(str.split, pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:])
-    return any(line[1].endswith(f":{port:04X}") and line[3] == "01" and int(line[4][9:], 16)
-               for line in lines)
-
-
 def a_rolling_restart(table: Table) -> None:
     """One node has just returned, and another is down. The held requests wait at a proxy that is
     told to stop."""
@@ -187,10 +178,8 @@ def a_rolling_restart(table: Table) -> None:
     table.release()
     _await_sent(table)
     table.relay.ports = table.relay.ports[1:]
-    with beat.standing():  # A stopping proxy allows itself only 200 ms to read its connections.
-        proxy.process.terminate()
-        proxy.resume()
-        wait_until(lambda: not _has_unread_bytes(proxy.http_port), 30, "it reads the requests")
+    proxy.process.terminate()
+    proxy.resume()
     table.finish()
     assert proxy.process.wait() == 0, proxy.log_tail()
 

@@ -167,6 +167,26 @@ class UnderWay(unittest.TestCase):
             s.close()
         self.assertEqual(proxy.process.wait(15 * PATIENCE), 0)
 
+    def test_a_stall_after_the_signal_loses_no_request_that_has_arrived(self):
+        with Cluster(nodes=1) as cluster:
+            proxy = cluster.proxies[0]
+            proxy.pause()
+            for _ in range(800):  # Accepting these keeps the proxy from reading the others.
+                connect(proxy.http_port).close()
+            sockets = [self.enterContext(connect(proxy.http_port)) for _ in range(50)]
+            for s in sockets:
+                s.sendall(LIVE)
+            proxy.process.terminate()
+            proxy.resume()
+            while b"proxy.stopping" not in proxy.log_path.read_bytes():
+                self.assertTrue(proxy.is_running())
+            time.sleep(0.01)
+            proxy.process.send_signal(signal.SIGSTOP)
+            time.sleep(0.4)  # That is longer than the proxy waits for a request on its way.
+            proxy.process.send_signal(signal.SIGCONT)
+            self.assertEqual({read_answer(s)[0] for s in sockets}, {200})
+            self.assertEqual(proxy.process.wait(15 * PATIENCE), 0)
+
     def test_an_idle_connection_ends_with_the_answer_to_a_request_on_its_way(self):
         with Cluster(nodes=1) as cluster, connect(cluster.proxies[0].http_port) as s:
             s.sendall(LIVE)
