@@ -22,7 +22,7 @@ from manual.quickstart import Quickstart
 
 # Their examples build on each other, in this order.
 DOCUMENTS = tuple(f"api/docs/{name}.md" for name in (
-    "tutorial", "levels", "keys", "collections", "listings", "batches", "retries"))
+    "tutorial", "levels", "keys", "collections", "listings", "batches", "ledgers", "retries"))
 
 
 class Documents(unittest.TestCase):
