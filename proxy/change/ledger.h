@@ -57,8 +57,8 @@ enum quo_booking_kind : uint8_t {
 
 /* [X38] These tell a repetition from another payment with the same id. */
 struct quo_payment_digests {
-    uint64_t amounts; /* It covers the names and the amounts. */
-    uint64_t texts;   /* It covers those and the texts. */
+    uint64_t amounts; /* It covers the names and amounts, but no journal. */
+    uint64_t texts;   /* It also covers journals and texts. */
 };
 
 struct quo_booking {

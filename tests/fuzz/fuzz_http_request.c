@@ -156,7 +156,7 @@ static void parse_query(struct quo_slice bytes)
     struct quo_query_string query;
     struct quo_ask ask;
 
-    if (!quo_query_parse(bytes, UINT32_MAX >> (32 - QUO_PARAMETER_COUNT), &query, &problem))
+    if (!quo_query_parse(bytes, UINT64_MAX >> (64 - QUO_PARAMETER_COUNT), &query, &problem))
         return;
     if (quo_ask_parse_consistency_query(&query, &ask, &problem))
         QUO_INVARIANT(ask.ttl_ms <= QUO_TTL_MAX_MS && ask.timeout_ms <= QUO_TIMEOUT_MAX_MS);

@@ -230,7 +230,8 @@ void quo_answer_set_problem_body(struct quo_answer *answer, const struct quo_pro
 
 struct quo_version quo_response_written_version(const struct quo_response *response)
 {
-    return response->is_consensus ? response->change.changed : response->receipt.version;
+    return response->is_consensus || response->is_of_payment ? response->change.changed
+                                                             : response->receipt.version;
 }
 
 const struct quo_record *quo_response_get_record(const struct quo_response *response)

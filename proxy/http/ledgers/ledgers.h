@@ -30,6 +30,8 @@ void quo_answer_for_statement(const struct quo_answer_case *of,
                               const struct quo_statement *statement, struct quo_text *text,
                               struct quo_answer *ret);
 
+/* Refuses a namespace whose values cannot hold every head and page. */
+bool quo_ledger_check_value_limit(const struct quo_namespace *ns, struct quo_problem *problem);
 /* Checks a `book` line, which has been parsed as an addition to its head. */
 bool quo_payment_check_line(const struct quo_parsed *parsed, struct quo_slice text,
                             struct quo_problem *problem);

@@ -15,6 +15,7 @@ from preloaded import run_preloaded
 WITHOUT_ROW = {
     "get put": "each is one request, which is repeated by the rules of the Python library",
     "ls watch": "they change nothing, and claim no one moment",
+    "ledger": "it makes the requests of the libraries' rows, and suites/ledgers races its move",
     "restore": "it is an event, which every row meets",
 }
 

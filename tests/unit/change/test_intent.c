@@ -106,7 +106,7 @@ TEST(a_convoy_is_read_only_if_its_lines_are_whole_and_in_range)
                                          {AT_MEMBER, QUO_CONVOY_MAX},
                                          {AT_LINE_TYPE, 0},
                                          {AT_LINE_TYPE, QUO_CHANGE_RESOLVE},
-                                         {AT_LINE_TYPE, QUO_CHANGE_CHECK + 1},
+                                         {AT_LINE_TYPE, QUO_CHANGE_BOOK + 1},
                                          {AT_CONDITION, QUO_CONDITION_ABSENT + 1},
                                          {AT_TAG_COUNT, QUO_CONDITIONS_MAX + 1}};
     struct quo_intent_line read, line = {.write = {.type = QUO_CHANGE_PUT,

@@ -92,7 +92,7 @@ TEST(names_are_checked)
     assert_false(parse("before=x", LISTING));
     assert_false(parse("prefix=x", QUO_PARAMETER_BIT(LIMIT)));
     assert_false(parse("=x", LISTING));
-    assert_false(parse("x", UINT32_MAX >> (32 - QUO_PARAMETER_COUNT))); /* the longest list */
+    assert_false(parse("x", UINT64_MAX >> (64 - QUO_PARAMETER_COUNT))); /* the longest list */
 }
 
 TEST(each_is_given_once)

@@ -135,20 +135,18 @@ class Operator(ClusterTest):
         go_back, book_again, *_ = re.findall(r"(?s)```sh\n(.*?)```", page)
         (self.folder / "day.csv").write_text("booking;account;amount\n1;till;9\n1;a;-9\n"
                                              "2;till;-2\n2;b;2\n")
-        book = "quorate import bank --key-column account --add amount --together booking " \
-            "--markers paid/ day.csv"
         self.type("bank.py open vault; bank.py open ada; bank.py pay vault ada 100\n"
                   "quorate backup backups --keep 14d")
         before = self.quorate("export", "bank").splitlines()
-        self.assertNotIn("replayed", self.type(f"bank.py open bob; bank.py pay ada bob 40; {book}"))
+        self.type(f"bank.py open bob; bank.py pay ada bob 40; {book_again}")
         self.quorate("put", "bank/ledger/ada", "0")
         self.quorate("backup", self.folder / "backups", "--keep=14d")
         moment = self.quorate("verify", self.folder / "backups", "--list").split("\n")[3].split()[2]
         self.type(re.sub(r"--before \S+", f"--before {moment} --yes", go_back) + "bank.py audit")
         self.assertCountEqual(self.quorate("export", "bank").splitlines(), before)
-        for is_again in False, True:
-            self.assertEqual("markers exist: 2 bookings" in self.type(book_again), is_again)
-            self.assertEqual(self.quorate("get", "bank/till"), "7")
+        for _ in "once", "twice":
+            self.type(book_again)
+            self.assertEqual(self.client.request("GET", "/v1/ledgers/bank/till").json["sum"], 7)
 
     def test_nothing_changes_without_consent_or_after_damage(self) -> None:
         for key in "changed", "deleted":

@@ -19,6 +19,9 @@ class Ledgers(AtomicTest):
         return {"op": "book", "ns": "bank", "key": self.prefix + name,
                 **({} if by is None else {"by": by}), **members}
 
+    def order(self, state):
+        return {"op": "put", "ns": "bank", "key": self.prefix + "order", "value": state}
+
     def ask(self, name, query="", method="GET", client=None, **options):
         target = f"/v1/ledgers/bank/{self.prefix}{name}?{query}"
         return (client or self.client).request(method, target, **options)
@@ -63,6 +66,24 @@ class Ledgers(AtomicTest):
         self.assertEqual({**first, "time": ""}, {"n": 1, "time": "", "by": -30, "sum": -30,
                                                  "id": "rent", "value": rent[0]["value"]})
         self.assertEqual(len(self.entries("bob")), 1)
+
+    def test_a_payment_is_not_made_again_with_a_journal(self):
+        rent = [self.book("ada", -30), self.book("bob", 30)]
+        self.done(*rent, key="rent")
+        self.refused(422, "payment-id-reused", self.book("journal"), *rent, key="rent", line=2)
+
+    def test_a_repetition_shows_no_etag_of_a_later_write(self):
+        order = [self.book("ada", 100), self.order("paid")]
+        self.done(*order, key="salary")
+        self.done(self.book("ada", -70), self.order("cancelled"))
+        self.assertEqual([one.get("etag") for one in self.done(*order, key="salary")], [None] * 2)
+
+    def test_a_payment_is_not_called_paid_once_its_ledger_is_deleted(self):
+        order = [self.book("ada", 100), self.order("paid")]
+        self.done(*order, key="salary")
+        self.remove("ada", "whole=1")
+        self.refused(422, "idempotency-key-reused", *order, key="salary", line=2)
+        self.assertFalse(self.is_replayed(*order, key="anew", query="&id=salary"))
 
     def test_each_first_ledger_has_ids_of_its_own(self):
         for payer in "ada", "eve":
@@ -186,6 +207,7 @@ class Ledgers(AtomicTest):
         for status, slug, line in ((400, "bad-query", self.book("a", 1, ttl="1h")),
                                    (400, "bad-body", {**self.book("a"), "by": None}),
                                    (400, "bad-body", self.book("a", base64="AA==")),
+                                   (400, "bad-body", self.book("a", min=0)),
                                    (400, "bad-key", self.book("a/\1ledger/id/p")),
                                    (414, "key-too-long", self.book("a" * 1024)),
                                    (413, "value-too-large", self.book("a", value="x" * 4097)),

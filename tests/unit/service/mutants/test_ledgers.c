@@ -79,7 +79,7 @@ TEST(the_digests_of_a_payment_never_change)
     make_payment("p1", ADA, -5, BOB);
     assert_true(quo_booking_decode(lines[0].write.value, &booking));
     assert_int_equal(booking.digests.amounts, UINT64_C(0x8810d1359c2eeae0));
-    assert_int_equal(booking.digests.texts, UINT64_C(0x37bb11903eef71c4));
+    assert_int_equal(booking.digests.texts, UINT64_C(0x19f906fc5c431175));
     world_free(&w);
 }
 
