@@ -24,7 +24,7 @@ from traffic.raw_http import read_answer
 MIB = 1024 * 1024
 # What a path is filled in with; data is under shop/.
 NAMESPACES = {"kv": "default", "counters": "default", "timelines": "social", "sets": "social",
-              "changes": "default", "replicas": "default", "ledgers": "bank"}
+              "changes": "default", "replicas": "default", "ledgers": "default"}
 PARAMETERS = {"closing": 16 * "a",
               "key": "shop%2Fx", "element": "e", "slug": "forbidden", "relation": "operation",
               "sha256": 64 * "0", "node": "node-1"}
