@@ -5,7 +5,7 @@
 
 #include "proxy/text/percent.h"
 
-#define LIST_MAX 256u /* The bytes for all names and their separators. */
+#define LIST_MAX 384u /* The bytes for all names and their separators. */
 
 static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_LEVEL] = "level",
