@@ -17,5 +17,5 @@ void quo_session_reports_exchange(struct quo_server *server, uint64_t peer, uint
     const struct quo_slice news = quo_confirmed_encode(table, message.known, bytes);
     quo_confirmed_add_encoded(table, message.reports);
     const struct quo_msg_confirmed answer = {table->revision, message.revision, news};
-    quo_send_confirmed(server->transport, peer, id, &answer);
+    (void)quo_send_confirmed(server->transport, peer, id, &answer);
 }

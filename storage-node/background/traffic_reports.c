@@ -64,7 +64,7 @@ void quo_traffic_reports_handle_request(struct quo_server *server, uint64_t peer
         all = malloc(copy_unexpired_reports(traffic, now_us, NULL) + 1);
     if (all != NULL)
         answer.reports = quo_slice(all, copy_unexpired_reports(traffic, now_us, all));
-    quo_send_reports(server->transport, peer, id, &answer);
+    (void)quo_send_reports(server->transport, peer, id, &answer);
     free(all);
 }
 

@@ -356,7 +356,7 @@ static void handle_usage_request(struct quo_server *server, uint64_t peer, uint6
                     held[ns->n] + (bytes > 0 ? count_gained_partitions(server, ns) : 0));
         quo_put_u64(items + len + 8, (uint64_t)QUO_MAX(bytes, 0));
     }
-    quo_send_used(server->transport, peer, id, &(struct quo_msg_used){quo_slice(items, len)});
+    (void)quo_send_used(server->transport, peer, id, &(struct quo_msg_used){quo_slice(items, len)});
 }
 
 static const struct quo_message_handler messages[] = {

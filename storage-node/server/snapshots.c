@@ -14,8 +14,9 @@
 static void send_answer(struct quo_server *server, uint64_t peer, uint64_t id,
                         enum quo_status status, struct quo_slice bytes)
 {
-    quo_send_snapshots(server->transport, peer, id,
-                       &(struct quo_msg_snapshots){.status = (uint8_t)status, .bytes = bytes});
+    (void)quo_send_snapshots(
+        server->transport, peer, id,
+        &(struct quo_msg_snapshots){.status = (uint8_t)status, .bytes = bytes});
 }
 
 static struct quo_snapshot *find_snapshot(const struct quo_server *server, struct quo_version id)

@@ -593,7 +593,7 @@ TEST_ON_OLD_AND_NEW(a_bit_of_an_index_is_set_right)
     list_tables(w, tables);
     flip(tables[1], size_of(tables[1]) - 2000);
     open_and_watch(w);
-    count_records(w, &found);
+    (void)count_records(w, &found);
     assert_int_equal(count_records(w, &found), QUO_OK);
     assert_int_equal(found, RECORDS);
     assert_int_equal(w->hole_count, 0);

@@ -38,7 +38,7 @@ static bool lacks_entry(struct quo_server *server, struct quo_slice key, struct 
         quo_request_namespace(server, quo_get_u32(key.data + 2)) == NULL)
         return false;
     if (search_page(&search, quo_slice(NULL, 0), quo_slice(page->bytes, page->len)))
-        server->store->ops->scan(
+        (void)server->store->ops->scan(
             server->store, QUO_FAMILY_META, quo_expiry_index_key(partition, 0, lo),
             quo_expiry_index_key(partition, UINT64_MAX, hi), search_page, &search);
     return !search.is_found;

@@ -171,7 +171,7 @@ void quo_handle_sums(struct quo_server *server, uint64_t peer, uint64_t id, stru
         quo_put_u64(bytes + 8 * i, sums.of[i]);
     const struct quo_msg_summed answer = {
         .now_us = now_us, .known = sums.known, .sums = quo_slice(bytes, sizeof bytes)};
-    quo_send_summed(server->transport, peer, id, &answer);
+    (void)quo_send_summed(server->transport, peer, id, &answer);
 }
 
 void quo_handle_sums_alike(struct quo_server *server, uint64_t peer, uint64_t id,

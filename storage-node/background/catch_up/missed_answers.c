@@ -177,7 +177,7 @@ static enum quo_status answer_from_list(struct quo_server *server, uint64_t peer
     find_written_keys(server, asked, leaves, met, keys);
     qsort(keys, count, sizeof *keys, compare_keys);
     encode_written_keys(keys, count, (uint8_t *)(keys + count), &page);
-    quo_send_missing(server->transport, peer, id, &page);
+    (void)quo_send_missing(server->transport, peer, id, &page);
     free(keys);
     return QUO_OK;
 }
@@ -241,7 +241,7 @@ static void send_page_after_read(struct quo_load *load)
         quo_pace_spend_bytes(&server->background->exchanges->pace,
                              page.items.len + answer->range.len / QUO_MISSED_READ_SHARE);
     }
-    quo_send_missing(server->transport, answer->peer, answer->id, &page);
+    (void)quo_send_missing(server->transport, answer->peer, answer->id, &page);
     free(items);
     free_answer(answer);
 }
@@ -295,7 +295,7 @@ static void answer_differing_leaves(struct quo_server *server, uint64_t peer, ui
     else if (server->background->missed.answer_count < QUO_MISSED_ANSWERS_MAX)
         answer = malloc(sizeof *answer);
     if (answer == NULL) {
-        quo_send_missing(server->transport, peer, id, &later);
+        (void)quo_send_missing(server->transport, peer, id, &later);
         return;
     }
     *answer = (struct quo_missed_answer){
@@ -333,5 +333,5 @@ void quo_handle_missed(struct quo_server *server, uint64_t peer, uint64_t id, st
     if (answer.more != 0 && asked.leaves.len > 0)
         answer_differing_leaves(server, peer, id, &asked);
     else
-        quo_send_missing(server->transport, peer, id, &answer);
+        (void)quo_send_missing(server->transport, peer, id, &answer);
 }

@@ -100,5 +100,5 @@ void quo_handle_moves(struct quo_server *server, uint64_t peer, uint64_t id, str
     uint8_t items[QUO_MOVING_BYTES_MAX];
     if (quo_msg_moves_decode(body, &asked) == QUO_OK)
         quo_server_build_moves_report(server, asked.from, items, &answer);
-    quo_send_moving(server->transport, peer, id, &answer);
+    (void)quo_send_moving(server->transport, peer, id, &answer);
 }

@@ -52,7 +52,7 @@ TEST(only_short_values_come_with_their_keys)
     add_line(ALL_NODES, write_key("c", NULL));
     request.wants_values = true;
     pages = 0;
-    quo_service_list_changes(w.services[0].service, &request, check_values, &page, &job);
+    (void)quo_service_list_changes(w.services[0].service, &request, check_values, &page, &job);
     expect_verdict(QUO_VERDICT_FOUND, QUO_OK);
     assert_string_equal(keys, "abc");
     assert_int_equal(items[1].record.len + items[2].record.len, 0);

@@ -384,8 +384,8 @@ static uint32_t count_index_pages(struct cluster *c)
     uint8_t lo[QUO_EXPIRY_KEY_LEN], hi[QUO_EXPIRY_KEY_LEN];
     struct quo_store *store = c->nodes[COMER].store;
     uint32_t count = 0;
-    store->ops->scan(store, QUO_FAMILY_META, quo_expiry_index_key(MOVED, 0, lo),
-                     quo_expiry_index_key(MOVED, UINT64_MAX, hi), visit, &count);
+    (void)store->ops->scan(store, QUO_FAMILY_META, quo_expiry_index_key(MOVED, 0, lo),
+                           quo_expiry_index_key(MOVED, UINT64_MAX, hi), visit, &count);
     return count;
 }
 

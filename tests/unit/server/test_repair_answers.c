@@ -113,7 +113,7 @@ static void expect_pages(struct quo_msg_missed asked, uint32_t first, uint32_t e
 {
     struct quo_missed_item item;
     for (bool more = true; more;) {
-        quo_send_missed(&script.requests, CALLER, ++h.last_id, &asked);
+        (void)quo_send_missed(&script.requests, CALLER, ++h.last_id, &asked);
         const struct quo_msg_missing *page = &answer_to(h.last_id)->missing;
         assert_true(page->more == 0 || page->wait_ms > 0 || page->items.len > 0);
         for (size_t at = 0; quo_missed_decode_next_item(page->items, &at, &item); first++) {

@@ -301,7 +301,7 @@ TEST(a_collection_ends_with_a_new_entry)
 {
     begin_collection(QUO_FLOOR_GATE);
     map_fill(c.map, 2);
-    quo_epochs_adopt(c.nodes[0].server, 2, &c.map->entries[2]);
+    (void)quo_epochs_adopt(c.nodes[0].server, 2, &c.map->entries[2]);
     node_turn(&c.nodes[0]);
     expect_given_up();
 }

@@ -33,8 +33,8 @@ TEST(a_partition_is_compared_again_at_once_only_if_its_keys_were_mended)
         ANSWER(TAKE(SECOND, STORE), reply, .status = rows[i].status,
                .version = version_of(rows[i].held));
         if (rows[i].status == QUO_NACK && rows[i].held == 5) {
-            quo_send_mended(&script.requests, CALLER, TAKE(CALLER, MEND)->id,
-                            &(struct quo_msg_mended){rows[i].settled});
+            (void)quo_send_mended(&script.requests, CALLER, TAKE(CALLER, MEND)->id,
+                                  &(struct quo_msg_mended){rows[i].settled});
             if (rows[i].is_mended)
                 ANSWER(TAKE(SECOND, STORE), reply, .status = QUO_OK);
         }

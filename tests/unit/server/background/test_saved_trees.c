@@ -46,7 +46,7 @@ TEST(malformed_trees_are_rebuilt)
     for (size_t i = 0; i < QUO_COUNT(rows); i++, reset_node()) {
         uint8_t value[80] = {0};
         start_node();
-        quo_tasks_scan_meta_prefix(h.server, "tree", copy_value, value);
+        (void)quo_tasks_scan_meta_prefix(h.server, "tree", copy_value, value);
         write_raw(QUO_FAMILY_META, BYTES("tree\0\10"), quo_slice(value, HEAD_LEN));
         quo_slice_copy(value + HEAD_LEN, rows[i].bytes);
         value[0] ^= rows[i].bytes.len == 0; /* These trees belong to another mark. */
@@ -86,7 +86,7 @@ TEST(the_journal_stays_short_and_right_through_crashes_and_failed_commits)
         FAULTS(.commit_in = n > 60 && n % 11 == 0, .commit_status = QUO_DISK_FULL);
         if (answer_to(put_synced(&h, "k", n))->reply.status != QUO_OK)
             pass_us(5000 * MS);
-        quo_tasks_scan_meta_prefix(h.server, "journal", count_entry, &entries);
+        (void)quo_tasks_scan_meta_prefix(h.server, "journal", count_entry, &entries);
         assert_in_range(entries, 0, 20);
         /* Most writes do not pay for a page of leaves. */
         assert_true(n != 60 || STAT(&h, bytes) < n * QUO_TREE_LEAVES * 8);

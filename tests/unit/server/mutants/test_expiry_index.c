@@ -83,8 +83,8 @@ static size_t index_bytes(void)
 {
     uint8_t lo[QUO_EXPIRY_KEY_LEN], hi[QUO_EXPIRY_KEY_LEN];
     size_t bytes = 0;
-    real_ops->scan(c.nodes[0].store, QUO_FAMILY_META, quo_expiry_index_key(PARTITION, 0, lo),
-                   quo_expiry_index_key(PARTITION, UINT64_MAX, hi), count_bytes, &bytes);
+    (void)real_ops->scan(c.nodes[0].store, QUO_FAMILY_META, quo_expiry_index_key(PARTITION, 0, lo),
+                         quo_expiry_index_key(PARTITION, UINT64_MAX, hi), count_bytes, &bytes);
     return bytes;
 }
 
@@ -108,8 +108,8 @@ static void restart_without(const char *lo, const char *hi)
     node_close(node);
     struct quo_commit commit = {
         .batch = real_ops->batch_new(node->store), .sync = true, .done = note_commit};
-    real_ops->scan(node->store, QUO_FAMILY_META, quo_slice_of(lo), quo_slice_of(hi), delete_entry,
-                   commit.batch);
+    (void)real_ops->scan(node->store, QUO_FAMILY_META, quo_slice_of(lo), quo_slice_of(hi),
+                         delete_entry, commit.batch);
     real_ops->commit(node->store, &commit);
     while (node->tasks != NULL)
         node_turn(node);

@@ -106,7 +106,7 @@ static void fill(struct world *w)
 
     for (uint32_t i = 0; i < 4; i++)
         for (uint32_t number = 0; number < KEYS; number++)
-            write_to(w, 7, namespaces[i], name_of(key, number), number + 1);
+            (void)write_to(w, 7, namespaces[i], name_of(key, number), number + 1);
 }
 
 /* Node 0 loses what it holds of a namespace between two keys. */
@@ -249,7 +249,7 @@ static bool misses_a_write(uint32_t ns)
     link_set(&w.c, 1, 2, false);
     link_set(&w.c, 0, 1, false);
     link_set(&w.c, 1, 0, false);
-    write_to(&w, 5, ns, "key-10", 1000);
+    (void)write_to(&w, 5, ns, "key-10", 1000);
     lose_at(&w, ns, "key-10", "key-20");
     link_set(&w.c, 0, 1, true);
     link_set(&w.c, 1, 0, true);
@@ -291,8 +291,8 @@ TEST(what_nobody_can_tell_is_settled_by_a_proxy)
     start_world(&w, 1);
     fill(&w);
     links_set(&w.c, false);
-    write_to(&w, 2, NS_CAS, "key-10", 1000);
-    write_to(&w, 4, NS_CAS, "key-10", 2000);
+    (void)write_to(&w, 2, NS_CAS, "key-10", 1000);
+    (void)write_to(&w, 4, NS_CAS, "key-10", 2000);
     lose_at(&w, NS_CAS, "key-10", "key-11");
     link_set(&w.c, 0, 1, true);
     link_set(&w.c, 0, 2, true);
@@ -302,7 +302,7 @@ TEST(what_nobody_can_tell_is_settled_by_a_proxy)
     assert_int_equal(ask(&w, 0, NS_CAS, "key-10"), QUO_CORRUPT);
     /* As the proxy would. */
     uint64_t number = number_at(&w, 0);
-    write_to(&w, 6, NS_CAS, "key-10", number);
+    (void)write_to(&w, 6, NS_CAS, "key-10", number);
     cluster_run(&w.c, 10 * SECOND_US);
     assert_true(shows(&w, 0, NS_CAS, "key-10", number));
     cluster_stop(&w.c);
