@@ -29,7 +29,8 @@ from tree import CannotRun
 STATES_MAX = 40000
 # System headers depend on the last two, and tests are compiled without them.
 COMPILER_OPTIONS = ["-Wno-unknown-warning-option", "-Wno-ignored-optimization-argument", "-O2",
-                    "-D_FORTIFY_SOURCE=2"]
+                    "-D_FORTIFY_SOURCE=3"]
+GCC_ONLY = " -fzero-init-padding-bits=unions"  # Clang refuses this option.
 KEPT_SECONDS = 14 * 24 * 3600  # of a note that nobody uses
 
 _FINDING = re.compile(r"^(?P<place>[^\s:]+:\d+):\d+: (warning|error): (?P<text>.*)$")
@@ -39,7 +40,8 @@ def check(tree):
     require(CLANG_TIDY)
     if tree.build is None or not (tree.build / "compile_commands.json").exists():
         raise CannotRun("tidy needs --build, a configured build directory")
-    commands = json.loads((tree.build / "compile_commands.json").read_text(encoding="utf-8"))
+    commands = json.loads((tree.build / "compile_commands.json").read_text(encoding="utf-8")
+                          .replace(GCC_ONLY, ""))
     # A few files are compiled again for the simulator, and clang-tidy looks at each compilation.
     first = {}
     for entry in commands:
