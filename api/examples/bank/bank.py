@@ -85,7 +85,12 @@ class Bank:
             last = self.q.statement(NAMESPACE, account(name), before=end, order="desc", limit=1)
         except NotFound:
             raise Refused(f"{name} has no account") from None
-        return last.entries[0].balance if last.entries else 0
+        if last.entries:
+            return last.entries[0].balance
+        # Earlier entries may have been trimmed, so the next one tells what the balance was.
+        later = self.q.statement(NAMESPACE, account(name), limit=1)
+        return later.entries[0].balance - later.entries[0].amount if later.entries else \
+            later.balance
 
     def audit(self) -> list[str]:
         """Returns the accounts that differ from the journal. Payments continue meanwhile."""

@@ -92,6 +92,12 @@ class Python(ClusterTest):
                              [([], True), ([None, None], True)])
         self.assertEqual(self.pay(old_marker=marker + "2"), ([70, 30], False))
 
+    def test_the_old_marker_of_another_payment_is_a_conflict(self):
+        marker = self.prefix + "paid"
+        self.q.transaction([self.line("add", "ada", -7), self.line("add", "bob", 7)], marker=marker)
+        self.assertIsInstance(self.refusal(lambda: self.pay(old_marker=marker)),
+                              quorate.MarkerConflict)
+
     def test_only_the_holder_of_a_lock_pays(self):
         self.top_up(100, "salary")
         with self.q.lock(*self.ada, ttl=600) as deposed:
