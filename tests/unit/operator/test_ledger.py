@@ -116,7 +116,8 @@ class Ledgers(unittest.TestCase):
     def test_several_currencies_in_any_column_are_refused(self) -> None:
         for name, first, other in (("unit", "usd", "jpy"), ("Währung", "GHS", "UGX"),
                                    ("币种", "¥", "€"), ("coin", "USDT", "EUR"),
-                                   ("Currency", "Euro", "Yen")):
+                                   ("Currency", "Euro", "Yen"), ("Währung", "Euro", "Yen"),
+                                   ("currency_code", "978", "392")):
             rows = f"amount;converted;{name}", f"5;EUR;{first}", "1;EUR;", f"7;EUR;{other}"
             with self.refuses(f"line 4: the column {name} has .* '{first}' and '{other}'",
                               "--key-column.*--one-currency"):
@@ -151,6 +152,11 @@ class Ledgers(unittest.TestCase):
         with self.refuses("line 6: the amount is empty", "--skip-empty-amounts"):
             book(text)
         self.assertEqual(book(text, skips_empty_amounts=True), BOOKED)
+
+    def test_a_subtotal_is_no_booking(self) -> None:
+        for row in "3,ada Total,30", "Subtotal,ada,30":
+            with self.refuses("looks like the sum of other rows", "--all-rows"):
+                book(f"booking,account,amount\n1,ada,10\n2,ada,20\n{row}\n4,bob,5\n")
 
     def test_a_total_is_no_booking_in_any_language(self) -> None:
         text = "booking,account,amount\n1,ada,5\n2,ada,-2\nYhteensä,ada,3\n"

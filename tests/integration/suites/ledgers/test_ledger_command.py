@@ -178,6 +178,14 @@ class Bookings(LedgerTest):
                           for one in read_entries(self.client, f"{self.prefix}bob")],
                          [("1", "May from ada; May heating"), ("2", "June tea")])
 
+    def test_a_corrected_booking_is_not_paid_again_nor_added_beside_its_ledgers(self) -> None:
+        words, shop = ("--ledgers", "--journal", "none"), "1;shop;100;May;"
+        self.load(["1;ada;-60;May;", "1;bob;-40;May;", shop], *words)
+        corrected = ["1;ada;-40;May;", "1;bob;-60;May;", shop]
+        self.load(corrected, *words, status=3)
+        self.assertIn("is a ledger", self.load(corrected, "--markers", "paid/", status=1))
+        self.assertEqual(self.balances(), {"ada": -60, "bob": -40, "shop": 100})
+
     def test_a_refused_booking_is_made_once_its_cause_is_gone(self) -> None:
         words = "--ledgers", "--journal", "none", "--text", "memo"
         transact(self.client, [book(f"{self.prefix}eve", 2**63 - 1)])
