@@ -187,6 +187,17 @@ class UnderWay(unittest.TestCase):
             self.assertEqual({read_answer(s)[0] for s in sockets}, {200})
             self.assertEqual(proxy.process.wait(15 * PATIENCE), 0)
 
+    def test_an_answer_that_the_kernel_holds_arrives_after_the_stop(self):
+        with Cluster(nodes=1) as cluster, socket.socket() as s:
+            proxy, value = cluster.proxies[0], 500_000 * b"x"
+            self.assertEqual(cluster.client().put("large", value).status, 204)
+            s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+            s.connect(("127.0.0.1", proxy.http_port))
+            s.sendall(b"GET /v1/kv/default/large HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            s.recv(1, socket.MSG_PEEK)
+            self.assertEqual(proxy.terminate(), 0)
+            self.assertIn(value, s.makefile("rb").read())
+
     def test_an_idle_connection_ends_with_the_answer_to_a_request_on_its_way(self):
         with Cluster(nodes=1) as cluster, connect(cluster.proxies[0].http_port) as s:
             s.sendall(LIVE)
