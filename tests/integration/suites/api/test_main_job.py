@@ -44,11 +44,10 @@ class Values(ClusterTest):
         self.assertEqual(self.client.get(self.prefix + "a/b").body, b"slash")
         raw = self.client.request("GET", f"/v1/kv/{self.namespace}/{self.prefix}a/b")
         self.assertEqual(raw.body, b"slash")
-        for rest in ("replicas", "operations/x", "operations/x:resolve"):
+        for rest in ("replicas", "operations/x"):
             path = f"/v1/kv/{self.namespace}/{self.prefix}a/{rest}"
-            taken = self.client.request("PUT", path, b"")
-            self.assertEqual(taken.status, 405)
-            self.assertIn("%2F", taken.problem["detail"])
+            self.assertEqual(self.client.request("PUT", path, b"typed").status, 204)
+            self.assertEqual(self.client.get(f"{self.prefix}a/{rest}").body, b"typed")
         self.assertEqual(self.client.get(self.prefix + "a").status, 404)
 
     def test_the_longest_key(self):

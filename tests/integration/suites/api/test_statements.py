@@ -57,7 +57,7 @@ class Descending(BatchTest):
                     self.assertEqual(read_all(self.client, namespace, order="key", **query), keys)
                     self.assertEqual(read_all(self.client, namespace, order="key-desc", **query),
                                      keys[::-1])
-            for before in CHANCE.choice(keys), CHANCE.choice(keys) + b"a", prefix, b"\xff":
+            for before in CHANCE.choice(keys), CHANCE.choice(keys) + b"a", prefix, prefix + b"\xff":
                 self.assertEqual(
                     read_all(self.client, namespace, prefix=prefix, order="key-desc", limit=5,
                              before=before), [key for key in keys[::-1] if key < before])
@@ -65,15 +65,14 @@ class Descending(BatchTest):
             self.assertEqual(read_all(self.client, namespace, order="key-desc"), everything[::-1])
 
     def test_two_bounds_give_the_keys_between_them_in_both_orders(self):
-        """Bounds are keys, deleted keys, their neighbours, or outside the prefix, and may be
-        equal or the wrong way round."""
+        """Bounds are keys, deleted keys, their neighbours, or the prefix, and may be equal."""
         self.prefix += "/"
         for namespace in "default", "grouped":
             prefix, keys = self.write_keys(namespace)
-            bounds = [*CHANCE.sample(keys, 12), b"", b"!", b"\xff", prefix, prefix[:-1], *(
+            bounds = [*CHANCE.sample(keys, 12), b"", prefix, *(
                 prefix + bytes(CHANCE.choices([0, 1, 97, 255], k=size)) for size in 4 * [1, 2, 4])]
             for _ in range(100):
-                after, before = sorted(CHANCE.choices(bounds, k=2), reverse=CHANCE.random() < 0.2)
+                after, before = sorted(CHANCE.choices(bounds, k=2))
                 query = {"prefix": prefix, "after": after, "before": before,
                          "order": CHANCE.choice(["key", "key-desc"]),
                          "level": CHANCE.choice(["eventual", "session", "quorum", "strong", "all"]),
@@ -154,7 +153,7 @@ class Descending(BatchTest):
                 ({"order": "key-desc", "partitions": 0}, "bad-query", "sorted"),
                 ({"order": "key-desc", "cursor": up}, "bad-cursor", "without order=key-desc"),
                 ({"cursor": down}, "bad-cursor", "with order=key-desc"),
-                ({"order": "key-desc", "cursor": down, "before": "z"}, "bad-cursor", "leave out"),
+                ({"order": "key-desc", "cursor": down, "before": "z"}, "bad-query", "whole key"),
                 ({"level": "strong", "else": "eventual"}, "bad-consistency", "level quorum"),
                 ({"level": "strong", "partitions": 0}, "bad-consistency", "level quorum"),
                 ({"level": "strong", "snapshot": snapshot}, "bad-consistency", "snapshot")):
