@@ -30,7 +30,8 @@ static bool is_overwritten_record_shown(void)
             answer_read(QUO_MESSAGE_AS_OF, key, QUO_OK, NULL);
         } else if (f.first < f.count) {
             const struct fake_frame frame = fake_next(&f, QUO_MESSAGE_SNAPSHOT);
-            DELIVER_MESSAGE(&f.transport, frame.peer, frame.id, SNAPSHOTS, snapshots, QUO_OK);
+            DELIVER_MESSAGE(&f.transport, frame.peer, frame.id, SNAPSHOTS, snapshots,
+                            .status = QUO_OK);
         }
     }
     assert_int_equal(a.calls, 1);
