@@ -4,6 +4,7 @@
 #include "quorate/note.h"
 #include "quorate/testpoints.h"
 #include "tests/support/test.h"
+#include "tests/unit/service/mutants/needed.h"
 
 enum { RETENTION_S = 100, MAX = 6 };
 #define START_MS 1700000000000u
@@ -189,6 +190,33 @@ TEST(kind_cas_remembers_for_a_day_and_refuses_no_fresh_write)
         assert_int_equal(decide(w, &again, ms), QUO_DECISION_FOUND);
         assert_int_equal(w->result.counter, i + 1);
     }
+}
+
+/* A proxy of release 0.10.0 has noted the first addition, and dropped the keepsake an hour later.
+ */
+static bool finds_note_without_keepsake(void)
+{
+    enum { HOUR_MS = 3600000, WRITES = 2 * MAX };
+    void *state;
+
+    assert_int_equal(set_up(&state), 0);
+    struct world *w = state;
+    for (unsigned i = 0; i <= WRITES; i++) {
+        const uint64_t ms = i < WRITES ? i : HOUR_MS;
+        const struct quo_write fresh = add_of(i, ms);
+
+        assert_int_equal(decide(w, &fresh, ms), QUO_DECISION_WRITE);
+    }
+    const struct quo_write again = add_of(0, HOUR_MS + 1);
+    w->context.is_cas = true;
+    const bool is_found = decide(w, &again, HOUR_MS + 1) == QUO_DECISION_FOUND;
+    tear_down(&state);
+    return is_found;
+}
+
+TEST(a_note_is_sought_although_the_keepsake_is_gone)
+{
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_BATCH_NEEDS_KEEPSAKE, finds_note_without_keepsake());
 }
 
 TEST(a_quiet_key_of_kind_cas_asks_for_no_notes)
