@@ -27,7 +27,7 @@ static const char *object_for_grace(void *context, const struct quo_map *newer, 
     return out;
 }
 
-/* What the map says of this node itself counts from its next start on. */
+/* A node listens at a new address only from its next start on. */
 static void tell_of_address(void)
 {
     const int index = quo_map_node(node->map, node->info.replica);

@@ -76,7 +76,7 @@ struct quo_map_snapshot *quo_node_read_map(const struct quo_node_arguments *argu
 void quo_node_read_links(const struct quo_program *program);
 const char *quo_node_listen_host(void);
 bool quo_node_fits_grace(const struct quo_map *map);
-/* What the server said is about the map if that is why it refuses. */
+/* Ends the program with the server's reason, and names the map file if that is at fault. */
 [[noreturn]] void quo_node_refuse_start(enum quo_status status, const char *why);
 
 /* commands.c has the options that do one thing and exit. */

@@ -190,7 +190,7 @@ static void delete_among_payments(struct sim *sim)
     heal(sim);
 }
 
-/* What is left is a whole ledger, whose ids are those of its entries. */
+/* A ledger that remains must be whole, and have only the ids of its entries. */
 static void judge_new_ledger(struct sim *sim, uint32_t first_payment)
 {
     bool has_entry[PAYMENTS_MAX] = {};

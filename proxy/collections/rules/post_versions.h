@@ -12,7 +12,7 @@
 /* [O10] A delete is above its entry's id by more than this hlc, even if its clock is behind. */
 #define QUO_DELETE_STEP 1024u
 
-/* What a change of an entry knows when it takes its version. */
+/* A change of an entry takes its version from these facts. */
 struct quo_entry_change {
     struct quo_version record; /* It has read this version of the entry. */
     uint64_t above;            /* It has to be above this hlc too. */

@@ -19,7 +19,7 @@ struct quo_plan_work {
     char name[QUO_PLAN_NAME_MAX];
     struct quo_plan_spec spec;
     uint32_t greeted; /* The changes whose new nodes have been identified. */
-    struct quo_node_facts guests[QUO_PLAN_CHANGES_MAX]; /* Those nodes have reported this. */
+    struct quo_node_facts guests[QUO_PLAN_CHANGES_MAX]; /* This is what they reported. */
     struct quo_cluster_facts facts;
     struct quo_inquiry inquiry;
     struct quo_map *next; /* The map with which the plan begins. */

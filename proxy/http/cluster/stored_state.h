@@ -1,4 +1,4 @@
-/* What the requests that change the cluster's state share. */
+/* Every request that changes the cluster's state uses these steps. */
 #ifndef QUORATE_HTTP_CLUSTER_STORED_STATE_H
 #define QUORATE_HTTP_CLUSTER_STORED_STATE_H
 
