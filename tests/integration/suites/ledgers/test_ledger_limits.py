@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration
-"""Rights and quotas apply to ledgers."""
+"""Rights, quotas and namespaces apply to ledgers."""
 import unittest
 from typing import Any
 
@@ -26,6 +26,22 @@ class Rights(AccessTest):
         self.assertEqual(self.cluster.quorate("ledger", "list", "bank/ada/", "--limit", "1", "-H",
                                               f"Authorization: {token['Authorization']}"),
                          "bank/ada\t2\n")
+
+
+class Namespaces(ClusterTest):
+    cluster: Any
+    options = {"nodes": 1}
+
+    def test_a_payment_books_in_one_and_a_trimming_needs_room_for_a_page(self) -> None:
+        self.cluster.quorate("namespace", "add", "shop", "--kind", "cas")
+        till = {**book("till", 1), "ns": "shop"}
+        wait_until(lambda: transact(self.client, [till], "first").status == 200, 30, "it exists")
+        refused = transact(self.client, [book("ada", -1), till])
+        self.assertEqual((refused.status, b"in one namespace" in refused.body), (400, True))
+        self.cluster.quorate("namespace", "set", "shop", "--value-max", "200")
+        wait_until(lambda: b"--value-max" in self.client.request(
+            "DELETE", "/v1/ledgers/shop/till?before=2000").body, 30, "the trimming names the limit")
+        self.assertEqual(self.client.request("GET", "/v1/ledgers/shop/till").json["sum"], 1)
 
 
 class Quota(ClusterTest):
