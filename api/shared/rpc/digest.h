@@ -5,4 +5,6 @@
 /* The node's key index disagreed with a record. It says so only once, and rebuilds the index. */
 #define QUO_DIGESTED_INDEX_WRONG 2u
 
+#define QUO_PROTOCOL_SLICES 15u /* This is the first version with DIGEST_SLICE (rpc.h). */
+
 #endif

@@ -3,6 +3,7 @@
 #include "api/shared/rpc/digest.h"
 #include "proxy/http/cluster/cluster.h"
 #include "proxy/http/common/write_json.h"
+#include "proxy/text/base64.h"
 
 static bool has_namespaces(const struct quo_map *map, uint8_t replicas)
 {
@@ -25,6 +26,25 @@ void quo_equality_init(struct quo_equality *equality, const struct quo_map *map,
         for (uint8_t i = 0; i < replicas; i++)
             group->digests[i].node = (uint32_t)quo_map_node(map, entry->replicas[i]);
     }
+}
+
+void quo_equality_skip_groups(struct quo_equality *equality, uint8_t replicas)
+{
+    while (equality->group_count > 0 && equality->groups[0].replicas < replicas)
+        memmove(equality->groups, equality->groups + 1,
+                --equality->group_count * sizeof *equality->groups);
+}
+
+void quo_equality_end_slice(struct quo_equality *equality, uint8_t replicas, struct quo_slice last)
+{
+    const size_t len = equality->cursor_len - (equality->cursor_len > 0);
+    if (last.len == 0)
+        return;
+    const int order = memcmp(equality->cursor + 1, last.data, QUO_MIN(len, last.len));
+    if (len > 0 && (order < 0 || (order == 0 && len <= last.len)))
+        return;
+    equality->cursor[0] = replicas;
+    equality->cursor_len = 1 + quo_slice_copy(equality->cursor + 1, last).len;
 }
 
 struct quo_replica_digest quo_equality_read(uint32_t node, struct quo_slice body)
@@ -139,5 +159,10 @@ void quo_equality_render(const struct quo_equality *equality, const struct quo_m
     for (uint32_t i = 0; i < equality->group_count; i++)
         put_group(w, map, &equality->groups[i]);
     quo_json_close(w);
+    if (equality->cursor_len > 0) {
+        char cursor[2 * QUO_EQUALITY_CURSOR_MAX];
+        cursor[quo_base64url_encode(quo_slice(equality->cursor, equality->cursor_len), cursor)] = 0;
+        quo_json_string(w, "cursor", cursor);
+    }
     quo_json_finish_document(w, "\n");
 }

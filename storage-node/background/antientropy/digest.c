@@ -11,10 +11,12 @@
 
 #define PAGE_ENTRIES 1024u
 #define PAGE_BYTES (256u * 1024)
+#define SLICE_BYTES (256u << 20)
 
 struct quo_digesting {
     struct quo_server *server;
     uint64_t peer, id;
+    uint32_t count_max; /* The records of a slice; 0 for the whole partition. */
     uint16_t partition;
     uint8_t replicas;
     struct quo_entry entry;
@@ -27,10 +29,26 @@ struct quo_digesting {
     uint8_t lo[QUO_STORAGE_KEY_MAX + 1], hi[QUO_STORAGE_KEY_MAX + 1];
 };
 
-static void refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum quo_status status)
+static void reply(struct quo_server *server, uint64_t peer, uint64_t id, bool is_slice,
+                  const struct quo_msg_digested *answer, struct quo_slice last)
 {
-    quo_send_digested(server->transport, peer, id,
-                      &(struct quo_msg_digested){.status = (uint8_t)status});
+    uint8_t body[64];
+    if (!is_slice) {
+        quo_send_digested(server->transport, peer, id, answer);
+        return;
+    }
+    QUO_INVARIANT(quo_msg_digested_size(answer) <= sizeof body);
+    quo_msg_digested_encode(answer, body);
+    quo_send_slice_digested(
+        server->transport, peer, id,
+        &(struct quo_msg_slice_digested){quo_slice(body, quo_msg_digested_size(answer)), last});
+}
+
+static void refuse(struct quo_server *server, uint64_t peer, uint64_t id, bool is_slice,
+                   enum quo_status status)
+{
+    reply(server, peer, id, is_slice, &(struct quo_msg_digested){.status = (uint8_t)status},
+          quo_slice(NULL, 0));
 }
 
 /* Whether the partition has this entry's replicas and is not moving, and we are one of them and
@@ -54,7 +72,7 @@ static void end(struct quo_digesting *digesting)
     free(digesting);
 }
 
-static void finish(struct quo_digesting *digesting)
+static void finish(struct quo_digesting *digesting, struct quo_slice last)
 {
     struct quo_server *server = digesting->server;
     const XXH128_hash_t hash = XXH3_128bits_digest(&digesting->hash);
@@ -72,17 +90,41 @@ static void finish(struct quo_digesting *digesting)
         .high = hash.high64,
         .low = hash.low64,
     };
-    quo_send_digested(server->transport, digesting->peer, digesting->id, &answer);
+    reply(server, digesting->peer, digesting->id, digesting->count_max != 0, &answer, last);
     end(digesting);
+}
+
+static const struct quo_namespace *find_namespace(const struct quo_digesting *digesting,
+                                                  struct quo_slice key)
+{
+    return key.len >= QUO_STORAGE_KEY_PREFIX
+               ? quo_request_namespace(digesting->server, quo_get_u32(key.data + 2))
+               : NULL;
+}
+
+static bool is_slice_full(const struct quo_digesting *digesting)
+{
+    return digesting->count_max != 0 &&
+           (digesting->records >= digesting->count_max || digesting->bytes >= SLICE_BYTES);
+}
+
+/* Returns the length of the next key. It passes a namespace that is hashed with other replicas. */
+static size_t set_next_key(struct quo_digesting *digesting, struct quo_slice key)
+{
+    const struct quo_namespace *ns = find_namespace(digesting, key);
+    const size_t len = quo_slice_copy(digesting->lo, key).len;
+    if (ns != NULL && ns->n != digesting->replicas && quo_get_u32(key.data + 2) < UINT32_MAX) {
+        quo_put_u32(digesting->lo + 2, quo_get_u32(key.data + 2) + 1);
+        return QUO_STORAGE_KEY_PREFIX;
+    }
+    digesting->lo[len] = 0;
+    return len + 1;
 }
 
 /* Without the partition of the key, with its lengths, so that no two lists look the same. */
 static void add(struct quo_digesting *digesting, const struct quo_range_entry *entry)
 {
-    const struct quo_namespace *ns =
-        entry->key.len >= QUO_STORAGE_KEY_PREFIX
-            ? quo_request_namespace(digesting->server, quo_get_u32(entry->key.data + 2))
-            : NULL;
+    const struct quo_namespace *ns = find_namespace(digesting, entry->key);
     uint8_t lengths[8];
     /* Deletes that are being collected are gone on some replicas before others. */
     if (ns == NULL || ns->n != digesting->replicas ||
@@ -106,7 +148,7 @@ static void on_page(struct quo_load *load)
     struct quo_server *server = digesting->server;
     struct quo_range *range = &digesting->range;
     struct quo_range_entry entry = {.value_len = 0};
-    size_t at = 0, lo_len = 0;
+    size_t at = 0;
     enum quo_status status = load->status == QUO_NO_MEMORY ? QUO_BUSY : load->status;
     if (status == QUO_IO_ERROR)
         quo_count(&server->stats.io_errors, 1);
@@ -114,23 +156,26 @@ static void on_page(struct quo_load *load)
         (server->draining || !is_settled(server, digesting->partition, &digesting->entry)))
         status = QUO_BUSY;
     if (status != QUO_OK) {
-        refuse(server, digesting->peer, digesting->id, status);
+        refuse(server, digesting->peer, digesting->id, digesting->count_max != 0, status);
         end(digesting);
         return;
     }
-    while (quo_range_next(range, &at, &entry))
+    while (!is_slice_full(digesting) && quo_range_next(range, &at, &entry))
         add(digesting, &entry);
     if (range->is_index_wrong) {
         digesting->is_index_wrong = true;
         quo_live_index_free(server->live_index); /* It has learned from listings. */
         server->live_index = NULL;
     }
-    if (!range->more) {
-        finish(digesting);
+    if (is_slice_full(digesting)) {
+        finish(digesting, quo_slice(entry.key.data + 2, entry.key.len - 2));
         return;
     }
-    lo_len = quo_slice_copy(digesting->lo, entry.key).len;
-    digesting->lo[lo_len++] = 0; /* the next key */
+    if (!range->more) {
+        finish(digesting, quo_slice(NULL, 0));
+        return;
+    }
+    const size_t lo_len = set_next_key(digesting, entry.key);
     server->store->ops->range_release(server->store, range);
     read_on(digesting, lo_len);
 }
@@ -150,8 +195,9 @@ static void read_on(struct quo_digesting *digesting, size_t lo_len)
     store->ops->range(store, &digesting->range);
 }
 
-static void begin(struct quo_digesting *digesting, const struct quo_msg_digest *asked)
+static void begin(struct quo_digesting *digesting, const struct quo_msg_digest_slice *asked)
 {
+    digesting->count_max = asked->count_max;
     digesting->partition = asked->partition;
     digesting->replicas = asked->replicas;
     memcpy(digesting->floors, digesting->server->partitions[asked->partition].floors,
@@ -159,30 +205,52 @@ static void begin(struct quo_digesting *digesting, const struct quo_msg_digest *
     digesting->root = quo_trees_root_hash(digesting->server, asked->partition, 1);
     XXH3_128bits_reset(&digesting->hash);
     quo_put_u16(digesting->lo, asked->partition);
+    const size_t len = 2 + quo_slice_copy(digesting->lo + 2, asked->after).len;
+    digesting->lo[len] = 0;
     digesting->server->background->digesting = digesting;
-    read_on(digesting, 2);
+    read_on(digesting, len + (asked->after.len > 0));
+}
+
+static enum quo_status start(struct quo_server *server, uint64_t peer, uint64_t id,
+                             const struct quo_msg_digest_slice *asked)
+{
+    struct quo_entry entry;
+    if (asked->partition >= server->partition_count || asked->replicas == 0 ||
+        asked->replicas > QUO_REPLICAS_MAX || quo_entry_decode(asked->entry, &entry) != QUO_OK)
+        return QUO_MALFORMED;
+    struct quo_digesting *digesting = NULL;
+    if (is_settled(server, asked->partition, &entry) && !server->draining &&
+        server->background->digesting == NULL)
+        digesting = aligned_alloc(alignof(struct quo_digesting), sizeof *digesting);
+    if (digesting == NULL)
+        return QUO_BUSY;
+    *digesting = (struct quo_digesting){.server = server, .peer = peer, .id = id, .entry = entry};
+    begin(digesting, asked);
+    return QUO_OK;
 }
 
 void quo_handle_digest(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
     struct quo_msg_digest asked;
-    struct quo_entry entry;
-    if (quo_msg_digest_decode(body, &asked) != QUO_OK ||
-        asked.partition >= server->partition_count || asked.replicas == 0 ||
-        asked.replicas > QUO_REPLICAS_MAX || quo_entry_decode(asked.entry, &entry) != QUO_OK) {
-        refuse(server, peer, id, QUO_MALFORMED);
-        return;
-    }
-    struct quo_digesting *digesting = NULL;
-    if (is_settled(server, asked.partition, &entry) && !server->draining &&
-        server->background->digesting == NULL)
-        digesting = aligned_alloc(alignof(struct quo_digesting), sizeof *digesting);
-    if (digesting == NULL) {
-        refuse(server, peer, id, QUO_BUSY);
-        return;
-    }
-    *digesting = (struct quo_digesting){.server = server, .peer = peer, .id = id, .entry = entry};
-    begin(digesting, &asked);
+    enum quo_status status = QUO_MALFORMED;
+    if (quo_msg_digest_decode(body, &asked) == QUO_OK)
+        status = start(server, peer, id,
+                       &(struct quo_msg_digest_slice){.partition = asked.partition,
+                                                      .entry = asked.entry,
+                                                      .replicas = asked.replicas});
+    if (status != QUO_OK)
+        refuse(server, peer, id, false, status);
+}
+
+void quo_handle_digest_slice(struct quo_server *server, uint64_t peer, uint64_t id,
+                             struct quo_slice body)
+{
+    struct quo_msg_digest_slice asked;
+    enum quo_status status = QUO_MALFORMED;
+    if (quo_msg_digest_slice_decode(body, &asked) == QUO_OK && asked.count_max != 0)
+        status = start(server, peer, id, &asked);
+    if (status != QUO_OK)
+        refuse(server, peer, id, true, status);
 }
 
 void quo_digest_free(struct quo_server *server)

@@ -327,6 +327,8 @@ void quo_handle_missed(struct quo_server *server, uint64_t peer, uint64_t id, st
         answer.wait_ms = READING_MS;
     if (answer.status == QUO_OK)
         answer.more = asked.root != quo_trees_root_hash(server, asked.partition, asked.replicas);
+    if (answer.more != 0)
+        quo_exchanges_urge_if_short(server, &carried, asked.has_forgotten != 0);
     if (answer.more != 0 && asked.leaves.len == 0 &&
         prepare_written_keys(server, &asked) == QUO_MORE)
         answer.wait_ms = CROWDED_MS;

@@ -8,12 +8,14 @@
 #define RATE (64 * MIB)
 #define USUAL_US 1000u
 
-/* A disk on which clients write every millisecond, and wait five times as long as usual whenever
- * more than `bearable` bytes a second were mended in the last 10 ms. */
+/* A disk on which clients write every millisecond, and wait `slow_us` whenever more
+ * than `bearable` bytes a second were mended in the last 10 ms. */
 struct world {
     struct quo_pace pace;
     uint64_t now_us;
     uint64_t bearable; /* 0: there are no clients */
+    uint64_t slow_us;
+    bool is_urgent;
     uint64_t lately[10];
     uint64_t slow; /* writes of clients, in the last run */
 };
@@ -27,20 +29,22 @@ static uint64_t run_world(struct world *w, uint64_t seconds)
         uint64_t *now = &w->lately[ms % 10], lately = 0;
         for (*now = 0; quo_pace_compute_delay_us(&w->pace, w->now_us) == 0; *now += 500)
             quo_pace_spend_bytes(&w->pace, 500);
+        if (w->is_urgent)
+            quo_pace_urge(&w->pace, w->now_us);
         spent += *now;
         for (size_t i = 0; i < 10; i++)
             lately += w->lately[i];
         const bool is_slow = lately * 100 > w->bearable;
         w->slow += is_slow;
         if (w->bearable != 0)
-            quo_pace_record_latency(&w->pace, is_slow ? 5 * USUAL_US : USUAL_US, w->now_us);
+            quo_pace_record_latency(&w->pace, is_slow ? w->slow_us : USUAL_US, w->now_us);
     }
     return spent / seconds;
 }
 
 static struct world make_world(uint64_t rate, uint64_t bearable)
 {
-    struct world w = {.now_us = SECOND_US, .bearable = bearable};
+    struct world w = {.now_us = SECOND_US, .bearable = bearable, .slow_us = 20 * USUAL_US};
     quo_pace_init(&w.pace, rate, w.now_us);
     return w;
 }
@@ -75,6 +79,24 @@ TEST(mending_never_stops)
     struct world w = make_world(RATE, 1);
     run_world(&w, 2);
     assert_in_range(run_world(&w, 20), QUO_PACE_RATE_MIN * 9 / 10, QUO_PACE_RATE_MIN);
+}
+
+TEST(a_few_milliseconds_on_a_quick_disk_do_not_brake)
+{
+    struct world w = make_world(RATE, 1);
+    w.slow_us = 10 * USUAL_US;
+    assert_in_range(run_world(&w, 20), RATE * 9 / 10, RATE);
+}
+
+TEST(a_missing_copy_gets_a_quarter_of_the_rate_while_it_is_missing)
+{
+    struct world w = make_world(RATE, 1);
+    w.is_urgent = true;
+    run_world(&w, 2);
+    assert_in_range(run_world(&w, 20), RATE / 4 * 9 / 10, RATE / 4);
+    w.is_urgent = false;
+    run_world(&w, 4);
+    assert_true(run_world(&w, 5) <= QUO_PACE_RATE_MIN);
 }
 
 TEST(a_debt_is_waited_for)

@@ -1,11 +1,12 @@
 """quorate compare: whether the replicas of each partition hold the same bytes."""
 import argparse
-from typing import Any, Dict
+from typing import Any, Dict, Iterator, Optional
 
 from quorate_command.cluster.client import Client, Failure, printable
 
 ALL_EQUAL, SOME_DIFFER, NOT_KNOWN = 0, 1, 2
-TIMEOUT = "400"  # seconds; nodes read whole partitions, up to three times
+TIMEOUT = "400"  # seconds; nodes read each slice up to three times
+SLICE_RECORDS = 250_000
 
 
 def register(subparsers) -> None:
@@ -21,10 +22,14 @@ def register(subparsers) -> None:
     parser.set_defaults(run=run)
 
 
-def look(client: Client, partition: int) -> Dict[str, Any]:
-    answer: Dict[str, Any] = client.get(
-        f"/v1/cluster/equality?partition={partition}&timeout=60s")
-    return answer
+def look(client: Client, partition: int) -> Iterator[Dict[str, Any]]:
+    """Yields the answer for each slice of the partition."""
+    cursor: Optional[str] = ""
+    while cursor is not None:
+        answer = client.get(f"/v1/cluster/equality?partition={partition}&timeout=60s"
+                            f"&limit={SLICE_RECORDS}&cursor={cursor}")
+        yield answer
+        cursor = answer.get("cursor")
 
 
 def show(answer: Dict[str, Any]) -> None:
@@ -46,14 +51,18 @@ def run(client: Client, args: argparse.Namespace) -> int:
     counts = {True: 0, False: 0, None: 0}
     records = 0
     try:
-        first = look(client, args.partitions[0] if args.partitions else 0)
-        for at, partition in enumerate(args.partitions or range(first["partitions"])):
-            answer = look(client, partition) if at else first
-            counts[answer["equal"]] += 1
-            records += sum(max(node.get("records", 0) for node in group["nodes"])
-                           for group in answer["groups"])
-            if not answer["equal"]:
-                show(answer)
+        partitions = list(args.partitions) or [0]
+        for partition in partitions:
+            verdict: Optional[bool] = True
+            for answer in look(client, partition):
+                records += sum(max(node.get("records", 0) for node in group["nodes"])
+                               for group in answer["groups"])
+                if not answer["equal"] and verdict not in (False, answer["equal"]):
+                    verdict = answer["equal"]
+                    show(answer)
+            counts[verdict] += 1
+            if not args.partitions and partition == 0:
+                partitions += range(1, answer["partitions"])
     except Failure as failure:
         failure.exit_status = NOT_KNOWN
         raise

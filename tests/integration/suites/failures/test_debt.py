@@ -96,8 +96,26 @@ class Equality(DebtTest):
         self.assertEqual(status, 0, text)
         self.assertIn("1024 partitions", text)
 
+    def test_slices_add_up_to_their_partition(self):
+        def count(answer):
+            return sum(group["nodes"][0]["records"] for group in answer["groups"])
+        lines = "".join(f'{{"op":"put","ns":"default","key":"{self.prefix}{i}","value":"v",'
+                        '"level":"all","timeout":"20s"}\n' for i in range(1000))
+        self.client.request("POST", "/v1/batch", lines.encode(),
+                            {"Content-Type": "application/x-ndjson"})
+        partition = next(one for one in range(1024) if count(self.look(one)) > 2)
+        slices = [self.look(f"{partition}&limit=1")]
+        while "cursor" in slices[-1]:
+            slices.append(self.look(f"{partition}&limit=1&cursor={slices[-1]['cursor']}"))
+        self.assertGreater(len(slices), 2)
+        self.assertEqual({one["equal"] for one in slices}, {True})
+        self.assertEqual(sum(map(count, slices)), count(self.look(partition)))
+        damaged = self.client.request("GET", "/v1/cluster/equality?partition=0&limit=1&cursor=A")
+        self.assertEqual(damaged.slug, "bad-cursor")
+
     def test_nonsense_is_refused(self):
-        for query in ("", "?partition=", "?partition=1024", "?partition=-1", "?partition=x",
+        for query in ("", "?partition=1&limit=0", "?partition=1&cursor=AwAAAAFr",
+                      "?partition=", "?partition=1024", "?partition=-1", "?partition=x",
                       "?partition=1&partition=1", "?partition=1&level=strong"):
             answer = self.client.request("GET", f"/v1/cluster/equality{query}")
             self.assertEqual((answer.status, answer.slug), (400, "bad-query"), (query, answer))
