@@ -81,12 +81,22 @@ void quo_sample_ask_partition_sizes(struct quo_sample *sample, struct quo_servic
         done(context);
 }
 
+/* Tables are compressed, but the pace of repair counts records as they are sent. */
+static uint64_t uncompress(const struct quo_sample *sample, const struct quo_plan_size *size,
+                           uint64_t bytes)
+{
+    return sample->raw > size->stored && size->stored > 0
+               ? (uint64_t)((double)bytes * (double)sample->raw / (double)size->stored)
+               : bytes;
+}
+
 void quo_sample_estimate_plan_size(const struct quo_sample *sample, uint32_t nodes,
                                    struct quo_plan_size *size)
 {
+    const uint64_t usual = uncompress(sample, size, size->each);
+    const uint64_t excess = uncompress(sample, size, size->excess);
     /* Nodes do not count the latest writes, and the sample may miss a few large values. */
-    const uint64_t each =
-        QUO_MAX(sample->count > 0 ? sample->bytes / sample->count : 0, size->each);
+    const uint64_t each = QUO_MAX(sample->count > 0 ? sample->bytes / sample->count : 0, usual);
     uint32_t most = 0, most_copies = 0, all = 0;
 
     for (uint32_t i = 0; i < nodes; i++) {
@@ -95,9 +105,9 @@ void quo_sample_estimate_plan_size(const struct quo_sample *sample, uint32_t nod
         all += size->copies[i];
     }
     size->is_sampled = sample->count > 0 || size->each > 0 || all == 0;
-    size->bytes = QUO_MAX(each * all, size->each * all + size->excess);
+    size->bytes = QUO_MAX(each * all, usual * all + excess);
     /* Partitions that move to a node at once take each step together, within a second. */
-    size->seconds = QUO_MAX(QUO_MAX(each * most_copies, size->excess) / QUO_MEND_RATE,
-                            most / QUO_MOVES_NODE_MAX) +
-                    LEAST_S;
+    size->seconds =
+        QUO_MAX(QUO_MAX(each * most_copies, excess) / QUO_MEND_RATE, most / QUO_MOVES_NODE_MAX) +
+        LEAST_S;
 }

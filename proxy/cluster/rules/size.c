@@ -228,6 +228,7 @@ enum quo_plan_fault quo_plan_check_disk_space(const struct quo_map *next,
         bytes += disks[i].held;
         partitions += held[i];
     }
+    size->stored = bytes;
     bytes -= QUO_MIN(bytes, large.held_bytes);
     partitions -= large.held_count;
     size->each = partitions > 0 ? bytes / partitions : 0;

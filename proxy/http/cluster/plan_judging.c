@@ -52,7 +52,12 @@ static void answer_proposal(struct quo_plan_work *work)
 static void on_data_size_sampled(void *context)
 {
     struct quo_plan_work *work = context;
+    const struct quo_map *map = work->http->options.map;
 
+    for (const struct quo_namespace *ns = map->namespaces;
+         ns < map->namespaces + map->namespace_count; ns++)
+        work->sample.raw +=
+            quo_usages_get_namespace_size(&work->http->options.shared->usages, map, ns) * ns->n;
     quo_sample_estimate_plan_size(&work->sample, work->next->node_count, &work->size);
     answer_proposal(work);
 }

@@ -226,6 +226,15 @@ TEST(moving_partitions_are_sampled_evenly_at_their_first_reachable_replica)
     assert_int_equal(calls, 1);
 }
 
+TEST_WITH(a_plan_is_charged_for_uncompressed_bytes, NULL, NULL)
+{
+    struct quo_plan_size size = {
+        .each = QUO_MEND_RATE, .stored = UINT64_C(300) * QUO_MEND_RATE, .copies = {100}};
+    quo_sample_estimate_plan_size(&(struct quo_sample){.raw = 2 * size.stored}, 1, &size);
+    assert_int_equal(size.bytes, UINT64_C(200) * QUO_MEND_RATE);
+    assert_in_range(size.seconds, 200, 205);
+}
+
 TEST_WITH(a_size_is_unknown_only_if_keys_move_and_nothing_was_measured, NULL, NULL)
 {
     enum { HAS_SIZE, NOTHING_MOVES, MEASURED, UNMEASURED, CASES };
