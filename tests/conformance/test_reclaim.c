@@ -134,6 +134,23 @@ TEST(tables_are_rewritten_at_an_interval_that_restarts_and_wrong_clocks_do_not_s
     assert_true(erase_if_due(&erase, TODAY_MS + 9 * DAY_MS));
 }
 
+TEST(a_pass_goes_on_after_a_restart)
+{
+    const struct quo_erase started = {.every_ms = 7 * DAY_MS};
+    struct quo_erase erase = started, restarted = started;
+
+    write_table(QUO_FAMILY_DATA, 0, 4);
+    assert_false(erase_if_due(&erase, TODAY_MS));
+    quo_erase_step(&erase, &reclaim, &database, TODAY_MS + 7 * DAY_MS);
+    write_table(QUO_FAMILY_DATA, 8, 12);
+    quo_erase_step(&restarted, &reclaim, &database, TODAY_MS + 8 * DAY_MS);
+    assert_int_equal(restarted.begun_ms, TODAY_MS + 7 * DAY_MS);
+    assert_int_equal(restarted.last_old_table, erase.last_old_table);
+    assert_true(erase_if_due(&restarted, TODAY_MS + 8 * DAY_MS));
+    restarted = started;
+    assert_false(erase_if_due(&restarted, TODAY_MS + 9 * DAY_MS));
+}
+
 static void add_change(uint64_t number, uint64_t ms)
 {
     rocksdb_writeoptions_t *writing = rocksdb_writeoptions_create();

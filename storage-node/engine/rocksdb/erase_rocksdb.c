@@ -7,6 +7,8 @@
 
 /* The file is empty, so that it fits on a full disk. Its time of modification is `last_ms`. */
 #define FILE_NAME "ERASED"
+/* During a pass, this file has be64 `begun_ms` | be64 `last_old_table`. */
+#define PASS_FILE_NAME "ERASING"
 /* The clock may be set, or the machine suspended, while the thread sleeps. */
 #define SLEEP_MAX_MS 3600000u
 /* A pass that cannot begin waits for this many of the reclaimer's looks. */
@@ -22,6 +24,38 @@ static void save_last_pass(struct quo_erase *erase, int directory, uint64_t ms)
     if (fd < 0)
         return;
     (void)futimens(fd, (const struct timespec[]){at, at});
+    close(fd);
+}
+
+/* If this fails, a restart only begins the pass again. */
+static void save_current_pass(const struct quo_erase *erase, int directory)
+{
+    const int fd =
+        openat(directory, PASS_FILE_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    uint8_t bytes[16];
+
+    if (fd < 0)
+        return;
+    quo_put_u64(bytes, erase->begun_ms);
+    quo_put_u64(bytes + 8, erase->last_old_table);
+    if (write(fd, bytes, sizeof bytes) == (ssize_t)sizeof bytes)
+        (void)fsync(fd);
+    close(fd);
+}
+
+/* The file is out of date if a later pass has ended. */
+static void load_current_pass(struct quo_erase *erase, int directory)
+{
+    const int fd = openat(directory, PASS_FILE_NAME, O_RDONLY | O_CLOEXEC);
+    uint8_t bytes[16];
+
+    if (fd < 0)
+        return;
+    if (read(fd, bytes, sizeof bytes) == (ssize_t)sizeof bytes &&
+        quo_get_u64(bytes) > erase->last_ms) {
+        erase->begun_ms = quo_get_u64(bytes);
+        erase->last_old_table = quo_get_u64(bytes + 8);
+    }
     close(fd);
 }
 
@@ -112,6 +146,7 @@ static bool begin_pass(struct quo_erase *erase, struct quo_reclaim *reclaim,
         return false;
     erase->begun_ms = now_ms;
     erase->last_old_table = quo_reclaim_find_newest_table(database);
+    save_current_pass(erase, reclaim->directory);
     return true;
 }
 
@@ -122,8 +157,10 @@ int quo_erase_step(struct quo_erase *erase, struct quo_reclaim *reclaim,
         return -1;
     if (database == NULL || atomic_load(&reclaim->is_interrupted))
         return (int)reclaim->every_ms;
-    if (erase->last_ms == 0)
+    if (erase->last_ms == 0) {
         load_last_pass(erase, reclaim->directory, now_ms);
+        load_current_pass(erase, reclaim->directory);
+    }
     /* A time from a clock that was far ahead must not put the next pass off. */
     const bool is_due =
         now_ms >= erase->last_ms + erase->every_ms || erase->last_ms > now_ms + SLEEP_MAX_MS;
@@ -134,6 +171,7 @@ int quo_erase_step(struct quo_erase *erase, struct quo_reclaim *reclaim,
     /* A compaction may move a table without rewriting it, so some need a second one. */
     if (!quo_reclaim_request_tables(reclaim, database, erase->last_old_table)) {
         save_last_pass(erase, reclaim->directory, erase->begun_ms);
+        (void)unlinkat(reclaim->directory, PASS_FILE_NAME, 0);
         erase->begun_ms = 0;
         /* Reopening then has little of the log to replay. */
         if (quo_reclaim_has_room(reclaim, database))
