@@ -18,7 +18,7 @@ struct quo_engine_options {
     struct quo_mailbox *mailbox; /* where completions are posted */
     uint64_t block_cache_bytes;
     uint64_t write_buffer_bytes;
-    uint64_t changes_bytes;      /* that the tables of QUO_FAMILY_CHANGES may take */
+    uint64_t changes_bytes;      /* for QUO_FAMILY_CHANGES; UINT64_MAX: it grows with the data */
     uint64_t disk_reserve_bytes; /* New data leaves these free, and commits a third of them. */
     uint64_t erase_every_ms;     /* between two rewrites of all tables; 0: there are none */
     uint32_t reader_threads;     /* 1 to 64: for single keys, and as many again for ranges */

@@ -146,6 +146,7 @@ void quo_node_make_server(bool new_replicas)
         .mark = quo_node_uses_rocksdb() ? &node->mark : NULL,
         .accepts_loss = quo_mark_has_accept_loss_file(settings->data),
         .keeps_changes = settings->changes_bytes > 0,
+        .refill_line_bytes = QUO_MIN(settings->changes_bytes / 64, UINT64_C(16) << 20) + 1,
         .let_go_us = settings->erase_every_ms * 1000 / 128, /* It adds little to that bound. */
         .recent_key_bytes = RECENT_KEY_BYTES,
         .forgotten_ms = (uint32_t)settings->vote_wait_ms,

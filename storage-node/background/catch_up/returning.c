@@ -4,6 +4,7 @@
 
 #define MS UINT64_C(1000)
 #define LOOK_US (100u * MS)
+#define WITNESSES_US (5000u * MS)
 #define IDLE_US (1000u * MS) /* the pause after a check that could do nothing */
 
 bool quo_returning_is_ready_to_vote(const struct quo_server *server, uint32_t partition)
@@ -71,6 +72,33 @@ void quo_returning_resume_voting(struct quo_server *server, uint32_t partition)
     quo_changes_on_voting_changed(server);
 }
 
+/* [Y14] Returns whether the list accounts for all that the partition has fetched. A replica that is
+ * being written to may take a few comparisons to be found equal. */
+static bool name_refill_witnesses(struct quo_server *server, uint32_t partition)
+{
+    const struct quo_entry *entry = &server->partitions[partition].entry;
+    struct quo_returning *r = &server->background->voting->returning[partition];
+    const uint64_t now_us = quo_mono_us(server->env);
+    uint8_t equal = 0;
+    bool waits = false;
+    if (!quo_fills_is_open(server, partition))
+        return true;
+    if (r->witnesses_us == 0)
+        r->witnesses_us = now_us + WITNESSES_US;
+    for (uint8_t i = 0; i < entry->n; i++) {
+        if (entry->replicas[i] == server->replica)
+            continue;
+        const uint64_t equal_us = quo_exchanges_equal_us(server, partition, entry->replicas[i]);
+        if (equal_us != 0 && quo_fills_is_stored_before(server, partition, equal_us)) {
+            equal |= (uint8_t)(1u << i);
+        } else if (now_us < r->witnesses_us) {
+            quo_exchanges_hurry(server, partition, entry->replicas[i]);
+            waits = true;
+        }
+    }
+    return !waits && quo_fills_close(server, partition, equal);
+}
+
 /* Lets the partition vote again if it has caught up with all other replicas. */
 static void resume_voting_if_caught_up(struct quo_server *server, uint32_t partition)
 {
@@ -78,7 +106,7 @@ static void resume_voting_if_caught_up(struct quo_server *server, uint32_t parti
                                            &server->partitions[partition].entry, server->replica) ||
         !adopt_peer_gc_floors(server, partition, QUO_FLOORS_PLAIN) ||
         !adopt_peer_gc_floors(server, partition, QUO_FLOORS_CAS) ||
-        quo_displaced_has_obsolete(server, partition))
+        quo_displaced_has_obsolete(server, partition) || !name_refill_witnesses(server, partition))
         return;
     quo_returning_resume_voting(server, partition);
 }

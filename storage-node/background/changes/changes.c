@@ -376,6 +376,7 @@ static enum quo_status open_change_list(struct quo_server *server,
         return QUO_NO_MEMORY;
     quo_fills_follow_map(server, options->map);
     changes->boot = (uint32_t)quo_random(server->env);
+    changes->refill_bytes_max = options->refill_line_bytes;
     changes->quiet_us = options->let_go_us;
     put_off_blank_line(changes, quo_mono_us(server->env));
     changes->must_note = true;

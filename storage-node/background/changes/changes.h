@@ -1,6 +1,6 @@
 /* A node's list of the records that it has stored, in order of arrival (api/protocol/changes.md).
- * changes.c writes it, fills.c leaves out what a new replica fetches, and answers.c reads it for
- * proxies.
+ * changes.c writes it, fills.c leaves out what a new or emptied replica fetches, and answers.c
+ * reads it for proxies.
  *
  *   CHANGES: be64 number of its last line -> be32 boot | be32 seconds since 1970 | be16 count |
  *            lines
@@ -21,7 +21,7 @@ struct quo_line_writer;
 struct quo_range;
 struct quo_unsynced;
 
-/* What a partition has fetched without lines, as a new replica [Y12]. */
+/* What a partition has fetched without lines, as a new [Y12] or emptied [Y14] replica. */
 struct quo_fill {
     uint8_t unlisted;      /* Bit n: such records of namespaces with n replicas await their line. */
     uint64_t stored_us;    /* When the last of them came to the disk. */
@@ -55,7 +55,8 @@ struct quo_changes {
         uint64_t mono_us, line;
     } marks[QUO_CHANGES_MARKS];
 
-    struct quo_fill *fills; /* By partition; NULL if no list is kept. */
+    struct quo_fill *fills;                  /* By partition; NULL if no list is kept. */
+    uint64_t refill_bytes, refill_bytes_max; /* The lines that a refill has made, and may make. */
     bool has_due_fills, commits_fills;
     uint64_t staying[QUO_NODES_MAX]; /* The nodes that the present plan keeps in the cluster. */
     uint32_t staying_count;
@@ -100,6 +101,8 @@ bool quo_fills_is_stored_before(const struct quo_server *server, uint32_t partit
 /* Has the witnesses named: `equal` has a bit for each old replica that such a comparison has found
  * equal. Returns true once that is on disk; until then the caller keeps trying. */
 bool quo_fills_close(struct quo_server *server, uint32_t partition, uint8_t equal);
+/* Returns whether a record that came without a line has yet to get its witnesses on disk. */
+bool quo_fills_is_open(const struct quo_server *server, uint32_t partition);
 void quo_fills_add_lines(struct quo_group *group, struct quo_line_writer *w);
 void quo_fills_end_commit(struct quo_server *server, bool is_stored);
 /* Returns whether `next` makes this node a full replica although it has named no witnesses. That

@@ -5,7 +5,9 @@
 #include "storage-node/engine/rocksdb/full_disk_rocksdb.h"
 
 #define DISK_SHARE 16u   /* the family takes at most this fraction of the disk */
-#define TABLES_MAX 4096u /* among large values, each flush makes a tiny table */
+#define TABLES_MAX 4096u /* Small tables are merged, but not while the disk is full. */
+#define DATA_SHARE 4u
+#define GROWING_BYTES_MIN (UINT64_C(1) << 30)
 
 struct trimmed_table {
     uint64_t last, bytes; /* `last` is its highest key */
@@ -46,6 +48,18 @@ static uint64_t find_last_key_to_trim(const rocksdb_livefiles_t *files, uint64_t
     return last;
 }
 
+/* The list has to outlast a full backup, which takes the longer the more data there is. */
+static uint64_t find_growing_limit(const rocksdb_livefiles_t *files)
+{
+    uint64_t data = 0;
+
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++)
+        if (quo_database_family_by_name(rocksdb_livefiles_column_family_name(files, i)) !=
+            QUO_FAMILY_CHANGES)
+            data += rocksdb_livefiles_size(files, i);
+    return QUO_MAX(data / DATA_SHARE, GROWING_BYTES_MIN);
+}
+
 void quo_trim_change_list_if_due(struct quo_trim *trim, const struct quo_database *database,
                                  int directory, size_t bytes)
 {
@@ -60,8 +74,9 @@ void quo_trim_change_list_if_due(struct quo_trim *trim, const struct quo_databas
     trim->left_bytes = trim->every_bytes;
     (void)quo_full_disk_measure_space(directory, &disk_free, &disk_size);
     const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
-    const uint64_t last =
-        find_last_key_to_trim(files, QUO_MIN(trim->bytes_max, disk_size / DISK_SHARE));
+    const uint64_t limit =
+        trim->bytes_max != UINT64_MAX ? trim->bytes_max : find_growing_limit(files);
+    const uint64_t last = find_last_key_to_trim(files, QUO_MIN(limit, disk_size / DISK_SHARE));
     rocksdb_livefiles_destroy(files);
     if (last == 0)
         return;

@@ -24,5 +24,7 @@ struct sim_position_origin {
 
 /* followers.c: fails the run unless something has happened that may end this position. */
 void sim_followers_judge_too_old(struct sim *sim, struct sim_position_origin origin);
+/* Returns whether the nodes of this run leave all records of a refill out of their lists. */
+bool sim_followers_are_refills_unlisted(const struct sim *sim);
 
 #endif

@@ -360,6 +360,20 @@ static bool may_list_lack_lines(const struct sim *sim, uint32_t node)
     return disk->is_trimmed || (sim->swarm.move && disk->forgot && disk->copy != NULL);
 }
 
+bool sim_followers_are_refills_unlisted(const struct sim *sim)
+{
+    return sim->seed % 4 == 2;
+}
+
+/* One node has to be refilled, and another one to lose its data or to leave. */
+static bool may_refill_lack_witnesses(const struct sim *sim)
+{
+    uint32_t forgot = 0;
+    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
+        forgot += sim->disks[n].forgot;
+    return sim_followers_are_refills_unlisted(sim) && forgot > (sim->map_count > 1 ? 0 : 1);
+}
+
 /* These are the reasons of api/docs/changes.md, "Starting again". Plans that were over when the
  * position was taken are none, and neither are the nodes that had left by then. */
 void sim_followers_judge_too_old(struct sim *sim, struct sim_position_origin origin)
@@ -368,7 +382,7 @@ void sim_followers_judge_too_old(struct sim *sim, struct sim_position_origin ori
     uint32_t epoch = origin.epoch;
     while (epoch > 1 && !sim_map_is_at_rest(sim, epoch))
         epoch--;
-    bool may_be = may_former_replicas_be_lost(sim, epoch) ||
+    bool may_be = may_former_replicas_be_lost(sim, epoch) || may_refill_lack_witnesses(sim) ||
                   (grace_us > 0 && sim->now - origin.us + ROUNDING_US > grace_us / 4 * 3);
     for (; epoch <= sim->map_count; epoch++)
         for (uint32_t n = 0; n < sim->swarm.nodes; n++)
