@@ -21,7 +21,7 @@ from traffic.faulty_relay import FaultyRelay
 
 LONG = 60  # seconds: the cases are about what is answered, not how soon
 METHODS = [name for name in vars(quorate.Quorate)
-           if name[0] != "_" and name not in ("close", "session", "lock")]
+           if name[0] != "_" and name not in ("close", "session", "lock", "snapshot")]
 # Members of a step that are no options of its call.
 WORDS = {"gives", "raises", "error", "receipt", "as", "begin", "by", "in", "cancel"}
 Step = dict[str, Any]

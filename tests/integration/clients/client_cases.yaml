@@ -91,6 +91,16 @@ arguments:
     right: [~, false, true]
     wrong: ["", "false", 2]
   initial: *flag
+  all_types: *flag
+  kind:
+    right: [timeline, set, counter, ledger]
+    wrong: [~, "", key, sets]
+  read_level:
+    right: [~, eventual, "bounded;max-stale=2s"]
+    wrong: ["", strnog, 2, bounded, r=2, "strong;else=eventual", "bounded;max-stale=2d"]
+  write_level:
+    right: [~, session]
+    wrong: ["", bounded, w=2]
   fallback:
     right: [~, [], $url, [$url]]
     wrong: ["", 5, [127.0.0.1]]
@@ -178,8 +188,12 @@ arguments:
   id of transaction: &needs_a_booking
     wrong: [~, !undefined "", "", order-1]
   id of transact:
-    right: [order-1]
-    wrong: [~, !undefined "", ""]
+    wrong: [~, !undefined "", "", order-1]
+  ledger:
+    right: [~]
+    wrong: [[bank, k]]
+  marker of transact:
+    wrong: [~, !undefined "", paid/1]
   function of transact:
     right: [!reads ""]
     wrong: [~, x]

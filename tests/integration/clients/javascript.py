@@ -35,7 +35,7 @@ quorate: Any = importlib.import_module("quorate")
 
 NODE = shutil.which("node")
 GENERATORS = {"keys", "items", "entries", "elements", "follow", "follow_prefix", "follow_timeline",
-              "follow_changes", "merged_entries", "bookings"}
+              "follow_changes", "merged_entries", "bookings", "names"}
 IN_SECONDS = {"timeout", "ttl", "wait"}
 FACTS = ("slug", "status", "outcome", "title", "detail", "remedy")
 UNDEFINED = {"$undefined": True}
@@ -248,8 +248,9 @@ class Client:
         self.program = program
         self.target = target or program.call(0, "Quorate", urls, _options(options))
 
-    def session(self, token: Any = None) -> Client:
-        return Client(self.program, None, self.program.call(self.target, "session", token))
+    def session(self, token: Any = None, **options: Any) -> Client:
+        return Client(self.program, None,
+                      self.program.call(self.target, "session", token, _options(options)))
 
     @contextlib.contextmanager
     def lock(self, namespace: str, key: str, **options: Any) -> Iterator[Client]:

@@ -16,6 +16,7 @@ WITHOUT_ROW = {
     "get_json put_json": "they only convert the value of get and put",
     "balance": "it is a statement of one entry",
     "keys elements merged_entries": "they page as items and entries do, and claim no one moment",
+    "snapshot": "it only calls take_snapshot and end_snapshot",
 }
 
 
@@ -156,6 +157,26 @@ class DeleteSet(RemoveElements):
         q.delete_set(*self.at)
 
 
+class DeletePrefixOfAllTypes(RemoveElements):
+    def __init__(self, name: str, table: Any) -> None:
+        super().__init__(name + "/set", table)
+
+    def call(self, q: Any, **again: Any) -> None:
+        q.delete_prefix("social", self.name.removesuffix("set"), all_types=True)
+
+
+class Names(Audit):
+    def prepare(self, q: Any) -> None:
+        for name in self.accounts:
+            q.add_elements("social", name, ["a"])
+
+    def oppose(self, q: Any) -> None:
+        q.add_elements("social", self.accounts[0], ["b"])
+
+    def call(self, q: Any, **again: Any) -> None:
+        assert list(q.names("social", "set", self.name + "/")) == self.accounts
+
+
 # Payments
 
 class Transaction(Row):
@@ -193,15 +214,16 @@ class UncoveredPayment(Payment):
 
 
 class Transact(Payment):
-    """It writes the payee's balance from what it has read."""
+    """It writes the payee's balance from what it has read, and refuses once that is paid."""
 
     def call(self, q: Any, **again: Any) -> None:
         def pay(draft: Any) -> None:
             draft.get("bank", self.accounts[0])
             old = draft.get("bank", self.accounts[1])
+            assert not old, "it is paid already"
             draft.write(self.lines()[0], {"op": "put", "ns": "bank", "key": self.accounts[1],
-                                          "value": str(int(old.text if old else 0) + 80)})
-        q.transact(pay, marker=f"{self.name}/paid")
+                                          "value": "80"})
+        q.transact(pay, marker=f"{self.name}/paid", marker_namespace="bank")
 
 
 class PaymentUnderALock(Payment):
@@ -239,6 +261,16 @@ class LedgerPayment(Payment):
 
 class UncoveredLedgerPayment(LedgerPayment):
     funds, states = UncoveredPayment.funds, UncoveredPayment.states
+
+
+class LedgerTransact(LedgerPayment):
+    """It buys a seat, and refuses once that is taken."""
+
+    def call(self, q: Any, **again: Any) -> None:
+        def buy(draft: Any) -> None:
+            assert not draft.get(*self.at), "it is sold out"
+            draft.write(*self.lines(), {"op": "put", "ns": "bank", "key": self.name, "value": ""})
+        q.transact(buy, id="seat", ledger=("bank", self.accounts[0]))
 
 
 class LedgerPaymentUnderALock(LedgerPayment):

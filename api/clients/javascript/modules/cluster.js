@@ -1,5 +1,5 @@
 // Chooses the proxy for each attempt, and leaves one that is in trouble.
-import { authorizationOf, need, optionsOf, timeoutOf, urlsOf } from './arguments.js';
+import { authorizationOf, need, timeoutOf, urlsOf } from './arguments.js';
 import { Call } from './call.js';
 import { HEADER_TOKENS, IS_BROWSER, LOOK, PROBE_TIMEOUT, SLOW, TIMER_MAX } from './limits.js';
 import { Answer } from './results.js';
@@ -34,8 +34,7 @@ export class Cluster {
     #nextLook = 0;
     #nextComparison = 0;
 
-    constructor(urls, options) {
-        const given = optionsOf(options, ['token', 'timeout', 'fetch', 'fallback']);
+    constructor(urls, given) {
         const near = urlsOf('urls', urls);
         if (near.length === 0)
             throw new TypeError('there must be the URL of at least one proxy');

@@ -83,7 +83,7 @@ export class Lease {
     }
 
     async transaction(lines, options) {
-        const call = new Call(options, TRANSACTION, this.#cluster.timeout);
+        const call = this.#sender.begin(options, TRANSACTION);
         return sendOnce(this.#sender, lines, call, (whole) => this.#fenced(whole, call));
     }
 

@@ -1,6 +1,7 @@
 """Checks the arguments of calls, and gives them the form that requests need."""
 from __future__ import annotations
 
+import datetime
 import json
 import math
 import numbers
@@ -74,7 +75,18 @@ def _is_number(value: object) -> bool:
     return isinstance(value, numbers.Real) and not isinstance(value, bool)
 
 
-def _timeout(seconds: Any) -> float:
+def _seconds(duration: Any) -> Any:
+    return duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
+
+
+def _receiver(on_receipt: _T) -> _T:
+    if on_receipt is not None and not callable(on_receipt):
+        raise TypeError(f"on_receipt is {_shown(on_receipt)}, it should be a function")
+    return on_receipt
+
+
+def _timeout(duration: Any) -> float:
+    seconds = _seconds(duration)
     if _is_number(seconds) and seconds > 0:
         return float(min(seconds, 1e300))
     kind = ValueError if _is_number(seconds) else TypeError
@@ -145,7 +157,7 @@ def _duration(name: str, text: str) -> str:
 def _ttl(ttl: Any) -> Dict[str, str]:
     if ttl is None:
         return {}
-    if isinstance(ttl, str):
+    if isinstance(ttl := _seconds(ttl), str):
         return {"ttl": ttl if ttl == "none" else _duration("ttl", ttl) + "ms"}
     if _is_number(ttl) and 0 < 1000 * ttl <= DURATIONS["ttl"]:
         return {"ttl": f"{_milliseconds(ttl)}ms"}

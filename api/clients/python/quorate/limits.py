@@ -1,6 +1,7 @@
 """The limits and terms that several modules share."""
 from __future__ import annotations
 
+import datetime
 from typing import Any, Dict, Optional, Tuple, TypeVar, Union
 
 TIMEOUT = 10.0  # seconds for one call, with all attempts
@@ -36,6 +37,8 @@ class _LeftOut:
 LEFT_OUT: Any = _LeftOut()
 
 Key = Union[str, bytes]
+Seconds = Union[float, datetime.timedelta, None]
+Ttl = Union[Seconds, str]
 _Ask = Dict[str, str]  # a level and its parameters, as in a query; durations in milliseconds
 _Name = Tuple[str, Optional[str], bytes]  # a namespace, a value of COLLECTIONS or None, and a key
 _T = TypeVar("_T")

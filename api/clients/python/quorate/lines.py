@@ -11,7 +11,7 @@ from .answers import _seconds_left
 from .arguments import (_addition, _bytes, _condition, _content, _is_given, _json, _matching,
                         _patch, _shown, _ttl)
 from .errors import DECISIONS, MISTAKES, PASSING, _is_decision, _is_passing, _slug
-from .limits import Key, LEFT_OUT, PARAMETERS, PATCH_TYPE, _Name
+from .limits import Key, LEFT_OUT, PARAMETERS, PATCH_TYPE, Ttl, _Name
 from .requests import _about
 from .results import Value, _receipt
 from .stamps import _other_key
@@ -49,7 +49,7 @@ class Line:
 
     @classmethod
     def put(cls, namespace: str, key: Key, value: Union[bytes, str], *,
-            content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
+            content_type: Optional[str] = None, ttl: Ttl = None,
             if_match: str = LEFT_OUT, only_new: bool = False,
             idempotency_key: Optional[str] = None) -> Line:
         body, headers = _content(value, content_type)
@@ -62,7 +62,7 @@ class Line:
         return cls("delete", namespace, key, _line_guards(if_match, False, idempotency_key))
 
     @classmethod
-    def patch(cls, namespace: str, key: Key, document: Any, *, ttl: Union[float, str, None] = None,
+    def patch(cls, namespace: str, key: Key, document: Any, *, ttl: Ttl = None,
               if_match: str = LEFT_OUT, only_new: bool = False,
               idempotency_key: Optional[str] = None) -> Line:
         return cls("patch", namespace, key, {"value": _patch(document), **PATCH_TYPE, **_ttl(ttl),
@@ -70,7 +70,7 @@ class Line:
 
     @classmethod
     def add(cls, namespace: str, name: Key, by: int = 1, *, min: float = LEFT_OUT,
-            max: float = LEFT_OUT, ttl: Union[float, str, None] = None,
+            max: float = LEFT_OUT, ttl: Ttl = None,
             if_match: str = LEFT_OUT, idempotency_key: Optional[str] = None) -> Line:
         """With if_match="*", a counter that does not exist is refused instead of created."""
         return cls("add", namespace, name, {**_addition(by, min, max), **_ttl(ttl),

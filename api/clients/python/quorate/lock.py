@@ -9,14 +9,14 @@ import os
 import re
 import threading
 import time
-from typing import Any, Callable, Dict, Iterable, List, Optional, Sequence, Set, Tuple, Union
+from typing import Any, Callable, Dict, Iterable, List, Optional, Sequence, Set, Tuple
 
-from .arguments import _bytes, _further_headers, _is_number, _several, _shown, _ttl
+from .arguments import _bytes, _further_headers, _is_number, _seconds, _several, _shown, _ttl
 from .batches import TRANSACTION_LINES, _batch, _transact
 from .call import _Call, _Stopped, _new_key
 from .errors import (ConditionFailed, LockLost, NotApplied, NotFound, QuorateError, _error,
                      _is_passing, _recast, _slug)
-from .limits import Key, LEFT_OUT, PAUSE_MAX, PAUSE_MIN, WAIT_SECONDS
+from .limits import Key, LEFT_OUT, PAUSE_MAX, PAUSE_MIN, Seconds, Ttl, WAIT_SECONDS
 from .lines import AnyLine, Line, _Line, _members_of, _result_of_line
 from .payments import _once
 from .requests import _about
@@ -45,11 +45,11 @@ class _Lease:
     KEY.lock-queue-order, and watches the ticket before its own. That queue only gives the order: a
     waiter that misses its place tries too early, and is refused by KEY."""
 
-    def __init__(self, sender: _Sender, namespace: str, key: Key, ttl: Union[float, str, None],
-                 wait: Optional[float], on_lost: Callable[[], None]) -> None:
+    def __init__(self, sender: _Sender, namespace: str, key: Key, ttl: Ttl,
+                 wait: Seconds, on_lost: Callable[[], None]) -> None:
         if ttl == "none":
             raise ValueError("the ttl of a lock should be a duration, or a dead holder keeps it")
-        if wait is not None and not (_is_number(wait) and wait >= 0):
+        if (seconds := _seconds(wait)) is not None and not (_is_number(seconds) and seconds >= 0):
             raise ValueError(f"wait is {_shown(wait)}, it should be 0 or more seconds, or None")
         _about("GET", "kv", namespace, key, None)  # this checks both
         self._sender, self._namespace, self._key = sender, namespace, _bytes("the key", key)
@@ -58,7 +58,7 @@ class _Lease:
         self._has_queue = len(self._key) <= LOCK_KEY_BYTES
         self._ttl = int(_ttl(LOCK_SECONDS if ttl is None else ttl)["ttl"][:-2]) / 1000
         self._timeout = min(self._ttl, sender.timeout)
-        self._wait_end = time.monotonic() + (float("inf") if wait is None else wait)
+        self._wait_end = time.monotonic() + (float("inf") if seconds is None else seconds)
         self._name, self._pid = LOCK_MARK + os.urandom(16).hex().encode(), os.getpid()
         self._on_lost = on_lost
         self._first_headers, self._has_sent = _further_headers(sender.more_headers), False
@@ -74,7 +74,7 @@ class _Lease:
 
     def transaction(self, lines: Iterable[AnyLine], id: str, old_marker: Key, marker: Key,
                     marker_namespace: Optional[str], marker_terms: Optional[Key],
-                    idempotency_key: Optional[str], timeout: Optional[float],
+                    idempotency_key: Optional[str], timeout: Seconds,
                     on_receipt: OnReceipt) -> Results:
         call = self._sender.begin(timeout, on_receipt, idempotency_key)
         return _once(self._sender, lines, id, old_marker, marker, marker_namespace, marker_terms,
@@ -461,6 +461,7 @@ class _Lease:
 
     def _call(self, lane: str, timeout: float, idempotency_key: Optional[str] = None) -> _Call:
         call = self._sender.begin(timeout, None, idempotency_key)
+        call.on_every_receipt = None  # The caller's function must not hold up a renewal.
         call.lane, call.headers = lane, self._headers
         return call
 
@@ -492,7 +493,7 @@ class Lock:
     def transaction(self, lines: Iterable[AnyLine], *, id: str = LEFT_OUT,
                     old_marker: Key = LEFT_OUT, marker: Key = LEFT_OUT,
                     marker_namespace: Optional[str] = None, marker_terms: Optional[Key] = None,
-                    idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+                    idempotency_key: Optional[str] = None, timeout: Seconds = None,
                     on_receipt: OnReceipt = None) -> Results:
         """Like Quorate.transaction(), with one key less. Raises LockLost, and changes nothing, if
         somebody else has taken the lock since. Any later holder can repeat the call."""

@@ -135,9 +135,9 @@ class Changes:
 
 
 class Results(List[Any]):
-    """The results of a transaction's lines. If it `was_made_before`, this request has changed
-    nothing. For a payment with an id, that earlier request may be this call's own, whose answer was
-    lost."""
+    """The results of a transaction's lines. If it `was_made_before`, an earlier call has made it.
+    False does not prove the opposite after a lost answer, and a caller can crash before it acts on
+    either. So leave what must follow a payment to process_journal()."""
 
     def __init__(self, results: Iterable[Any] = (), was_made_before: bool = False) -> None:
         super().__init__(results)
@@ -146,7 +146,8 @@ class Results(List[Any]):
 
 @dataclasses.dataclass(frozen=True)
 class Committed:
-    """What transact() returns: the `value` of its function, and the `results` of its lines."""
+    """What transact() returns: the `value` of its function, and the `results` of its lines. If
+    it `was_made_before`, the value is None and there are no results."""
 
     value: Any
     results: list[Any]

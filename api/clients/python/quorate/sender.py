@@ -15,9 +15,10 @@ from .answers import _Answer, _failure, _is_done
 from .arguments import _further_headers, _timeout
 from .call import _Call, _new_key
 from .cluster import _Cluster
+from .defaults import _Defaults, _default_for
 from .errors import (NotApplied, OUTDATED, PASSING, QuorateError, _error, _is_passing,
                      _note_if_cancelled, _recast, _unreachable)
-from .limits import CONNECT_SECONDS, Key, PAUSE_MAX, PAUSE_MIN, SLOW_SECONDS, _Ask
+from .limits import CONNECT_SECONDS, Key, PAUSE_MAX, PAUSE_MIN, SLOW_SECONDS, Seconds, _Ask
 from .requests import _Part, _Request
 from .results import OnReceipt
 from .session import PASSIVE, _SessionState
@@ -57,15 +58,25 @@ class _Sender:
     Idempotency-Keys, and repeats them until their outcome is known or their time is over."""
 
     def __init__(self, cluster: _Cluster, timeout: float, headers: Dict[str, str],
+                 defaults: _Defaults,
                  more_headers: Optional[Callable[[], Mapping[str, str]]] = None,
                  tokens: Optional[List[str]] = None) -> None:
-        self.cluster, self.timeout = cluster, timeout
+        self.cluster, self.timeout, self.defaults = cluster, timeout, defaults
         self.headers, self.more_headers = headers, more_headers
         self.session = _SessionState(self, tokens)
 
-    def begin(self, timeout: Optional[float], on_receipt: OnReceipt, key: object = None) -> _Call:
+    def begin(self, timeout: Seconds, on_receipt: OnReceipt, key: object = None) -> _Call:
         self.cluster.enter_process()
-        return _Call(self.timeout if timeout is None else _timeout(timeout), on_receipt, key)
+        return _Call(self.timeout if timeout is None else _timeout(timeout), on_receipt, key,
+                     self.defaults.on_receipt)
+
+    def _with_default(self, request: _Request, ask: _Ask, call: _Call,
+                      needs_consensus: bool = False) -> _Request:
+        """The library's own reads name their level, and followers choose theirs."""
+        if request.ask or not request.namespace or call.is_patient:
+            return request
+        return dataclasses.replace(request, ask=_default_for(
+            request, ask, self.namespace(request.namespace, call), needs_consensus))
 
     @contextlib.contextmanager
     def under_way(self, parts: Sequence[_Part], call: _Call) -> Iterator[None]:
@@ -86,6 +97,8 @@ class _Sender:
         """Runs a read, and reports its receipt. A read of a `key` joins the session first."""
         _check_within(request, call)
         try:
+            if self.defaults.read:
+                request = self._with_default(request, self.defaults.read, call)
             with self.under_way(request.lines or [request], call):
                 if key and self.session.is_joined_by(request):
                     self.session.join(request.namespace, [request], call)
@@ -117,6 +130,9 @@ class _Sender:
             return self.run(request, call)
 
         try:
+            if self.defaults.write:
+                request = self._with_default(request, self.defaults.write, call, has_condition or
+                                             bool(call.key) or operation in ("add", "patch"))
             with self.under_way(request.lines or [request], call):
                 has_key = bool(call.key) or needs_key()
                 try:
@@ -343,9 +359,9 @@ class _Sender:
 class _UserSender(_Sender):
     """The sender of a user's session, whose tokens have to fit a cookie."""
 
-    def __init__(self, shared: _Sender, tokens: List[str]) -> None:
-        super().__init__(shared.cluster, shared.timeout, shared.headers, shared.more_headers,
-                         tokens)
+    def __init__(self, shared: _Sender, defaults: _Defaults, tokens: List[str]) -> None:
+        super().__init__(shared.cluster, shared.timeout, shared.headers, defaults,
+                         shared.more_headers, tokens)
         self._calls: Set[_Call] = set()
 
     @contextlib.contextmanager

@@ -11,7 +11,7 @@ from .answers import _value
 from .arguments import _content, _matching, _shown, _ttl
 from .call import _Call, _new_key
 from .errors import ConditionFailed, NotApplied, NotFound, QuorateError, _error, _note_if_cancelled
-from .limits import Key
+from .limits import Key, Ttl
 from .requests import _Request, _about
 from .results import Value
 from .sender import _Sender
@@ -41,7 +41,7 @@ def _close_turns(sender: _Sender, write: _Request, name: str, call: _Call) -> Tu
 
 def _update(sender: _Sender, namespace: str, key: Key,
             function: Callable[[Optional[Value]], Union[bytes, str]], content_type: Optional[str],
-            ttl: Union[float, str, None], call: _Call) -> Optional[Value]:
+            ttl: Ttl, call: _Call) -> Optional[Value]:
     if not callable(function):
         raise TypeError(f"function is {_shown(function)}, it should be a function")
     _content(b"", content_type), _ttl(ttl)  # a wrong option must fail before the first request

@@ -80,7 +80,7 @@ class Python(ClusterTest):
     def test_a_payment_whose_answer_is_lost_is_sent_again(self):
         self.top_up(100, "salary")
         self.relay.plan(["answer-lost"])
-        self.assertEqual(self.pay(), ([70, None], True))
+        self.assertEqual([self.pay(), self.pay()], [([70, None], False), ([70, None], True)])
 
     def test_a_payment_from_before_the_move_is_not_made_again(self):
         marker = self.prefix + "paid"
@@ -174,6 +174,46 @@ class Python(ClusterTest):
             rival()
             draft.write(self.line("put", "a", "0"))
         self.assertEqual(self.refusal(self.q.transact, always_late, attempts=2).slug, "contention")
+
+    def test_a_repeated_transact_is_not_refused_for_its_own_writes(self):
+        def buy(draft):
+            if draft.get("bank", self.prefix + seat):
+                return sold_out()
+            draft.write(*lines, self.line("put", seat, "ada"))
+            return "bought"
+
+        def fail():
+            raise LookupError("sold out")
+        self.top_up(100, "salary")
+        for seat, lines, once in (
+                ("id", self.rent, {"ledger": self.ada}),
+                ("marker", [self.line("add", "n", 1)], {"marker_namespace": "bank"})):
+            own, other = ({**once, seat: self.prefix + name} for name in ("own", "other"))
+            self.relay.plan([None, "answer-lost"])
+            done = self.q.transact(buy, **own)
+            self.assertEqual((done.value, done.was_made_before), ("bought", False))
+            for sold_out in lambda: "sold out", fail:
+                self.assertEqual(self.q.transact(buy, **own), quorate.Committed(None, [], True))
+            for _ in range(2):
+                self.assertRaises(LookupError, self.q.transact, buy, **other)
+            self.relay.plan([], "outage")
+            self.assertRaises(quorate.OutcomeUnknown, self.q.transact, buy, **own)
+            self.relay.plan([])
+            self.q.delete("bank", self.prefix + seat)
+            self.assertEqual(self.q.transact(buy, **own), quorate.Committed(None, [], True))
+            self.assertEqual(self.q.transact(buy, **other).value, "bought")
+        self.assertEqual(self.q.balance(*self.ada), 40)
+
+    def test_a_transact_is_not_taken_for_another(self):
+        self.assertRaisesRegex((TypeError, ValueError), "first booking", self.q.transact,
+                               lambda draft: draft.write(*self.rent[::-1]), id=1, ledger=self.ada)
+        once = {"marker": self.prefix + "paid", "marker_namespace": "bank"}
+        self.q.transaction([self.line("put", "a", "")], marker_terms="a", **once)
+        self.assertTrue(self.q.transact(lambda _: 1, marker_terms="a", **once).was_made_before)
+        for marker in "paid", "data":
+            self.q.put("bank", self.prefix + "data", "text")
+            self.assertRaises(quorate.MarkerConflict, self.q.transact, lambda _: 1,
+                              **{**once, "marker": self.prefix + marker}, marker_terms="b")
 
     def work(self, handler):
         return self.q.process_journal(*self.ada, self.prefix + "cursor", Function(handler))
