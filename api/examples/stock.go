@@ -69,18 +69,15 @@ func send(method, path, body, key string) (int, string) {
 	return 0, ""
 }
 
+// The payment's id is its Idempotency-Key, so it counts once however late it is repeated.
 func transfer(payment, from, to string, amount uint32) string {
 	body, _ := json.Marshal([]map[string]any{
-		{"op": "put", "ns": "bank", "key": "payment/" + payment, "value": "", "if-none-match": "*"},
-		{"op": "add", "ns": "bank", "key": "account/" + from, "by": -int64(amount), "min": 0, "if-match": "*"},
-		{"op": "add", "ns": "bank", "key": "account/" + to, "by": amount, "if-match": "*"},
+		{"op": "book", "ns": "bank", "key": "account/" + from, "by": -int64(amount), "min": 0, "if-match": "*"},
+		{"op": "book", "ns": "bank", "key": "account/" + to, "by": amount, "if-match": "*"},
 	})
-	status, text := send("POST", "/v1/batch?atomic=1", string(body), newKey())
-	var problem struct{ Line int }
+	status, text := send("POST", "/v1/batch?atomic=1", string(body), payment)
 	if status == 200 {
 		return "paid"
-	} else if status == 412 && json.Unmarshal([]byte(text), &problem) == nil && problem.Line == 1 {
-		return "paid before"
 	} else if status == 412 {
 		return "refused: " + text
 	}

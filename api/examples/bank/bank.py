@@ -58,7 +58,8 @@ class Bank:
         self.q.transaction([Line.book(NAMESPACE, account(name), 0, text="opened")], id="opening")
 
     def pay(self, payment: str, payer: str, payee: str, amount: int) -> bool:
-        """Returns whether it was made before. Repeat it at any time, and the money moves once."""
+        """Repeat it at any time, and the money moves once. The result says whether it was made
+        before, which is only for show: what must follow a payment belongs in process_journal."""
         if amount <= 0 or payer == payee:
             raise Refused("a payment needs a positive amount and two different accounts")
         record = json.dumps({"payer": payer, "payee": payee, "amount": amount})

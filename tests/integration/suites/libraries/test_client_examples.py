@@ -10,14 +10,29 @@ import subprocess
 import sys
 import unittest
 
+from clients.client_cases import LONG
+from clients.javascript import quorate
 from cluster import ROOT, ClusterTest
 from manual.quickstart import Quickstart
 from traffic.faulty_relay import FaultyRelay
 
 CLIENTS = ROOT / "api" / "clients"
-README = ROOT / "api" / "docs" / "clients.md"
+PAGES = {"python": ROOT / "api/docs/python.md", "js": ROOT / "api/docs/javascript.md"}
+TESTING = "## Test your application"
 OTHER_LANGUAGES = ROOT / "api" / "docs" / "other-languages.md"
 IN_GO = ROOT / "api" / "examples" / "stock.go"
+SAID = """Ada
+nothing happened: counter-bound
+level: session
+paid: a
+paid: a
+refused: kim 20
+sales: 30
+seat: kim
+timelines: ada/posts
+index: by-mail/b@example.com
+job: remind ada
+"""
 
 
 def need(program, package):
@@ -41,10 +56,10 @@ class Examples(ClusterTest):
         self.folder = self.cluster.folder / self.id().rsplit(".", 1)[1]
         self.folder.mkdir()
 
-    def program(self, page, language, name, number=0):
+    def program(self, page, language, name):
         """The path of a file with a whole program that the page is, or has in that language."""
-        blocks = re.findall(rf"^```{language}\n(.*?)^```", page.read_text(), re.S | re.M)
-        text = [block for block in blocks or [page.read_text()] if "8081" in block][number]
+        text = page.read_text().partition(TESTING)[0]
+        text = "".join(re.findall(rf"^```{language}\n(.*?)^```", text, re.S | re.M)) or text
         for shown, real in zip(("8080", "8081"), self.ports):
             text = text.replace(shown, real)
         path = self.folder / name
@@ -58,11 +73,13 @@ class Examples(ClusterTest):
         self.assertEqual(run.returncode, 0, run.stderr)
         return run.stdout
 
-    def assert_sells(self, *command, **environment):
-        """One of a stock of one, and no more."""
-        self.client.put("stock", b"1")
-        for said in ("one\n0\n", "one\nnothing happened: counter-bound\n"):
-            self.assertEqual(self.call(*command, **environment), said)
+    def assert_samples_run(self, language, name, interpreter, **environment):
+        """The samples of a page are one program, which says the same in either language."""
+        with quorate.Quorate(f"http://127.0.0.1:{self.client.port}", timeout=LONG) as q:
+            for prefix in {key[0] for key in q.keys("bank")}:
+                q.delete_prefix("bank", prefix)
+        self.assertEqual(self.call(interpreter, self.program(PAGES[language], language, name),
+                                   **environment), SAID)
 
     def assert_sells_by_hand(self, *command, then=""):
         said = re.search(r"^```\n(.*?)^```", OTHER_LANGUAGES.read_text(), re.S | re.M)[1]
@@ -90,18 +107,13 @@ class Examples(ClusterTest):
         self.assertEqual(len(self.relay.requests), 4)
 
     def test_python(self):
-        self.assert_sells(sys.executable, self.program(README, "python", "example.py"),
-                          PYTHONPATH=str(CLIENTS / "python"))
-        self.assertEqual(self.call(sys.executable, self.program(README, "python", "feed.py", 1),
-                                   PYTHONPATH=str(CLIENTS / "python")), "quorum\nhello \n")
-        self.assertEqual(self.call(sys.executable, self.program(README, "python", "shop.py", 2),
-                                   PYTHONPATH=str(CLIENTS / "python")),
-                         "paid: a\npaid before: a\nrefused: kim 20\n50 20 30\n")
+        self.assert_samples_run("python", "example.py", sys.executable,
+                                PYTHONPATH=str(CLIENTS / "python"))
 
     def test_javascript(self):
         """From the packed file, without a network."""
         need("npm", "npm")
-        page = README.read_text()
+        page = PAGES["js"].read_text()
         pack, install = re.search(r"^```sh\n(npm pack .*)\n(npm install .*)\n", page, re.M).groups()
         tarball = pathlib.Path(install.split()[-1])
         self.call("sh", "-c", f"cd {ROOT} && {pack} --pack-destination {self.folder}")
@@ -109,7 +121,7 @@ class Examples(ClusterTest):
         self.call("sh", "-c", f"{install} --offline")
         self.assertEqual((self.folder / "node_modules" / "quorate" / "LICENSE").read_text(),
                          (ROOT / "LICENSE").read_text())
-        self.assert_sells("node", self.program(README, "js", "example.mjs"))
+        self.assert_samples_run("js", "example.mjs", "node")
         self.assertEqual(self.call("node", self.program(
             CLIENTS / "javascript" / "README.md", "js", "first.mjs")), "one\n")
 
@@ -130,16 +142,19 @@ class Examples(ClusterTest):
         program = self.folder / "stock"
         self.call("go", "build", "-o", program, self.program(IN_GO, "go", "stock.go"),
                   GOCACHE=str(self.folder / "cache"), GOFLAGS="-mod=mod", GOPROXY="off")
-        for account, balance in ("ada", b"100"), ("ben", b"0"):
-            self.client.put(f"account/{account}", balance)
+        q = self.enterContext(quorate.Quorate(f"http://127.0.0.1:{self.client.port}", timeout=LONG))
+
+        def open_accounts(funds):
+            for name, amount in ("account/ada", funds), ("account/ben", 0):
+                q.delete_ledger("bank", name)
+                q.transaction([quorate.Line.book("bank", name, amount)], id="opening")
+        open_accounts(100)
         self.assert_sells_by_hand(program, then="paid\n")
-        self.assertIn("paid before\n", self.call(program))
-        self.assertEqual([self.client.get(f"account/{name}").body for name in ("ada", "ben")],
-                         [b"70", b"30"])
-        self.client.delete("payment/rent-may")
-        self.client.put("account/ada", b"29")
+        self.assertIn("paid\n", self.call(program))
+        self.assertEqual([q.balance("bank", f"account/{name}") for name in ("ada", "ben")],
+                         [70, 30])
+        open_accounts(29)
         self.assertRegex(self.call(program), "refused: .*counter-bound")
-        self.client.put("account/ada", b"30")
         self.relay.plan([None, None, None, None, "answer-lost", "forbidden"])
         self.assertRegex(self.call(program), "unknown, .*forbidden")
 
@@ -153,8 +168,8 @@ class Fixtures(unittest.TestCase):
     def test_each_language_gets_an_empty_cluster_again_and_again(self):
         need("node", "nodejs")
         start = Quickstart(self)
-        section = README.read_text().partition("## Test your application")[2].partition("\n## ")[0]
-        blocks = dict(re.findall(r"(?ms)^```(\w+)\n(.*?)^```", section))
+        blocks = {kind: text for page in PAGES.values() for kind, text in re.findall(
+            r"(?ms)^```(\w+)\n(.*?)^```", page.read_text().partition(TESTING)[2])}
         (start.folder / "test_shop.py").write_text(blocks["python"])
         (start.folder / "shop.mjs").write_text(blocks["js"])
         shutil.copytree(CLIENTS / "javascript", start.folder / "node_modules" / "quorate")
