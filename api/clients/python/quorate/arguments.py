@@ -79,7 +79,7 @@ def _seconds(duration: Any) -> Any:
     return duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
 
 
-def _receiver(on_receipt: _T) -> _T:
+def _receiver(on_receipt: Any) -> Any:
     if on_receipt is not None and not callable(on_receipt):
         raise TypeError(f"on_receipt is {_shown(on_receipt)}, it should be a function")
     return on_receipt

@@ -58,9 +58,8 @@ class _Sender:
     Idempotency-Keys, and repeats them until their outcome is known or their time is over."""
 
     def __init__(self, cluster: _Cluster, timeout: float, headers: Dict[str, str],
-                 defaults: _Defaults,
                  more_headers: Optional[Callable[[], Mapping[str, str]]] = None,
-                 tokens: Optional[List[str]] = None) -> None:
+                 tokens: Optional[List[str]] = None, defaults: _Defaults = _Defaults()) -> None:
         self.cluster, self.timeout, self.defaults = cluster, timeout, defaults
         self.headers, self.more_headers = headers, more_headers
         self.session = _SessionState(self, tokens)
@@ -360,8 +359,8 @@ class _UserSender(_Sender):
     """The sender of a user's session, whose tokens have to fit a cookie."""
 
     def __init__(self, shared: _Sender, defaults: _Defaults, tokens: List[str]) -> None:
-        super().__init__(shared.cluster, shared.timeout, shared.headers, defaults,
-                         shared.more_headers, tokens)
+        super().__init__(shared.cluster, shared.timeout, shared.headers, shared.more_headers,
+                         tokens, defaults)
         self._calls: Set[_Call] = set()
 
     @contextlib.contextmanager

@@ -43,6 +43,8 @@ await q.deletePrefix('social', name);"""
 
 
 class Python(ClusterTest):
+    cluster: Any
+
     def connect(self, **options: Any) -> Any:
         return self.enterContext(quorate.Quorate(self.relay.url, timeout=LONG, **options))
 
@@ -199,6 +201,8 @@ class Python(ClusterTest):
 
 @unittest.skipUnless(javascript.NODE, "Node.js is not installed (package nodejs)")
 class Node(Python):
+    node: javascript.Node
+
     @classmethod
     def setUpClass(cls) -> None:
         super().setUpClass()

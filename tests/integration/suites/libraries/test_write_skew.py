@@ -24,6 +24,7 @@ class WriteSkew(ClusterTest):
     order, no two commits write the same number. Write skew would make two that do."""
 
     options = {"proxies": 2}
+    cluster: Any
 
     def step(self, key: str, marker: str, draft: Any) -> None:
         found = [draft.get("bank", name) for name in KEYS]
