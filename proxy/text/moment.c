@@ -1,33 +1,50 @@
 #include "proxy/text/moment.h"
 
-#include <stdio.h>
 #include <time.h>
 
 #define SECONDS_FORMAT "%Y-%m-%dT%H:%M:%S"
 #define SECONDS_SIZE 19u
 
+/* Writes so many digits and the character `next`, and returns the place after them. */
+static char *put_field(char *out, uint64_t value, size_t width, char next)
+{
+    for (size_t i = width; i > 0; i--, value /= 10)
+        out[i - 1] = (char)('0' + value % 10);
+    out[width] = next;
+    return out + width + 1;
+}
+
+/* A statement has a time in each entry, and strftime took a third of its instructions. */
 static void format_seconds(time_t seconds, char out[SECONDS_SIZE + 1])
 {
     struct tm parts;
 
-    if (gmtime_r(&seconds, &parts) == NULL ||
-        strftime(out, SECONDS_SIZE + 1, SECONDS_FORMAT, &parts) == 0)
-        out[0] = '\0';
+    out[0] = '\0';
+    if (gmtime_r(&seconds, &parts) == NULL)
+        return;
+    out = put_field(out, (uint64_t)parts.tm_year + 1900, 4, '-');
+    out = put_field(out, (uint64_t)parts.tm_mon + 1, 2, '-');
+    out = put_field(out, (uint64_t)parts.tm_mday, 2, 'T');
+    out = put_field(out, (uint64_t)parts.tm_hour, 2, ':');
+    out = put_field(out, (uint64_t)parts.tm_min, 2, ':');
+    put_field(out, (uint64_t)parts.tm_sec, 2, '\0');
+}
+
+static void format_moment(uint64_t ms, uint64_t fraction, size_t width, char *out)
+{
+    format_seconds((time_t)(QUO_MIN(ms, QUO_MOMENT_MAX_MS) / 1000), out);
+    out[SECONDS_SIZE] = '.';
+    *put_field(out + SECONDS_SIZE + 1, fraction, width, 'Z') = '\0';
 }
 
 void quo_moment_format_rfc3339(uint64_t ms, char out[QUO_MOMENT_SIZE + 1])
 {
-    ms = QUO_MIN(ms, QUO_MOMENT_MAX_MS);
-    format_seconds((time_t)(ms / 1000), out);
-    snprintf(out + SECONDS_SIZE, QUO_MOMENT_SIZE + 1 - SECONDS_SIZE, ".%03uZ",
-             (unsigned)(ms % 1000));
+    format_moment(ms, QUO_MIN(ms, QUO_MOMENT_MAX_MS) % 1000, 3, out);
 }
 
 void quo_moment_format_exactly(uint64_t us, char out[QUO_EXACT_MOMENT_SIZE + 1])
 {
-    format_seconds((time_t)(QUO_MIN(us / 1000, QUO_MOMENT_MAX_MS) / 1000), out);
-    snprintf(out + SECONDS_SIZE, QUO_EXACT_MOMENT_SIZE + 1 - SECONDS_SIZE, ".%06uZ",
-             (unsigned)(us % 1000000));
+    format_moment(us / 1000, us % 1000000, 6, out);
 }
 
 /* Returns the seconds since 1970, or a negative number. The library also takes missing zeros and
