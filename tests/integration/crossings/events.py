@@ -197,7 +197,7 @@ def the_last_release(table: Table) -> None:
     """Its proxy serves every other request."""
     old = table.cluster.proxies[1]
     old.terminate()
-    old.programs = releases.build(releases.LAST)
+    old.programs = releases.build(releases.OLDEST_PEER)
     old.start()
     table.steps = {pair: steps for pair, steps in table.steps.items() if not pair[0].needs_ledgers}
     table.is_orderly = table.relay.takes_turns = True

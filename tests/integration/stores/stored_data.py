@@ -12,6 +12,7 @@ from typing import Any
 from client import new_key, target
 from cluster import BIN, FAKETIME, TIMEOUT_MS, Cluster, wait_until
 from releases import LAST
+from traffic.payments import pay, read_amounts
 
 GOLDEN = pathlib.Path(__file__).resolve().parents[2] / "golden"
 NODES = 3
@@ -19,6 +20,7 @@ BEGINNING = 1717243200  # 2024-06-01 12:00 UTC
 JSON = {"Content-Type": "application/json"}
 KEYED = {"Idempotency-Key": '"once"'}
 CLOSING = "0123456789abcdef"
+SHORT_GRACE = "delete_grace_ms = 3000; allow_short_delete_grace = true; collect_every_ms = 200;"
 AS_RESTORE = {"Quorate-Closing": CLOSING}
 
 
@@ -193,6 +195,7 @@ class Basics(unittest.TestCase):
     def make(cls, path, programs=BIN):
         with cluster_in_the_past(programs) as cluster:
             client = cluster.client(contract=None)
+            cls.write_first(cluster, client)
             write(client)
             more_files = cls.write_more(cluster, client)
             # What a node finds in its log at a start goes into tables.
@@ -209,6 +212,10 @@ class Basics(unittest.TestCase):
             for node in cluster.nodes[1:]:
                 assert node.terminate() == 0
             pack(path, cluster, answers, more_files)
+
+    @staticmethod
+    def write_first(cluster, client):
+        """Does what would disturb the other data."""
 
     @staticmethod
     def write_more(cluster, client):
@@ -371,4 +378,57 @@ class Groups(Growth):
         for key in "before", "restored":
             self.assertEqual(client.get(key, "level=all", "closed").body, key.encode())
         succeeds(client.put("new", b"x", "level=all", "closed"))
+        super().go_on(client)
+
+
+class Ledgers(Groups):
+    """After 0.10.0, they also have ledgers with filed pages, and counters that were erased."""
+
+    payments = range(1, 12)
+    more_targets = [*Groups.more_targets, *(f"/v1/{path}?level=all" for path in (
+        "ledgers/bank/ada", "ledgers/bank/bob", "counters/social/erased",
+        "counters/social/reused"))]
+
+    @staticmethod
+    def write_first(cluster: Any, client: Any) -> None:
+        """One counter is added to after the first step of its erasure, and so keeps a slot of a
+        later generation. The change feed reports each step."""
+        def restart(settings: list[str]) -> None:
+            for node, text in zip(cluster.nodes, settings):
+                assert node.terminate() == 0
+                node.config.write_text(text)
+                node.start()
+            cluster.wait_for_links()
+
+        def count_steps() -> int:
+            nonlocal position
+            page = succeeds(client.request("GET", f"/v1/changes/social?since={position}")).json
+            position = page["position"]
+            for name in {name for name in steps if name in json.dumps(page["changes"])}:
+                steps[name] += 1
+                if (name, steps[name]) == ("reused", 1):
+                    succeeds(client.add(name, 3, "level=all", "social"))
+            return steps["erased"] if steps["reused"] else 0
+
+        usual = [node.config.read_text() for node in cluster.nodes]
+        steps = {"erased": 0, "reused": 0}
+        restart([text + SHORT_GRACE for text in usual])
+        for name in steps:
+            succeeds(client.add(name, 100, "level=all", "social"))
+            succeeds(client.request("DELETE", f"/v1/counters/social/{name}?level=all"))
+        position = succeeds(client.request("GET", "/v1/changes/social?since=now")).json["position"]
+        wait_until(lambda: count_steps() >= 3, 120, "one counter is erased")
+        restart(usual)
+
+    @staticmethod
+    def write_more(cluster: Any, client: Any) -> Any:
+        pay(client, Ledgers.payments)
+        return Groups.write_more(cluster, client)
+
+    def go_on(self, client: Any) -> None:
+        self.assertEqual(pay(client, range(1, 20)), [*range(self.payments.stop, 20)])
+        self.assertEqual(read_amounts(client, "bob"), [*range(1, 20)])
+        for name, total in ("erased", 1), ("reused", 4):
+            succeeds(client.add(name, 1, "level=all", "social"))
+            self.assertEqual(client.counter(name, "level=all", "social").json, {"value": total})
         super().go_on(client)

@@ -25,7 +25,7 @@ from releases import LAST, VERSIONS, after, load_for_versions, since
 from security.access import TOKENS, bearer, identity
 from security.guarded import ADMIN, ADMIN_IDENTITY
 from stores.hidden_writes import KEY, VALUE, hide_a_write
-from stores.stored_data import (Basics, Deletions, Groups, Growth, cluster_in_the_past,
+from stores.stored_data import (Basics, Deletions, Groups, Growth, Ledgers, cluster_in_the_past,
                                 find_archive, find_depth, holds, pack, read, succeeds)
 
 AS_ADMIN = "-H", f"Authorization: Bearer {ADMIN}"
@@ -105,7 +105,7 @@ class Backup(unittest.TestCase):
         with Cluster(nodes=1) as cluster:
             for name in "shop", "grown":
                 cluster.quorate("namespace", "add", name, "--kind=cas")
-            if choose_recipe(self.version) is Groups:
+            if issubclass(choose_recipe(self.version), Groups):
                 cluster.quorate("restore", folder / "increment", "--settings")
                 self.assertEqual(find_depth(cluster.client(), "ledger"), 2)
             else:
@@ -122,6 +122,8 @@ class Backup(unittest.TestCase):
 
 def choose_recipe(version):
     """Returns the class that makes and checks all that this release can store."""
+    if version in after("0.10.0"):
+        return Ledgers
     if version in after("0.9.0"):
         return Groups
     if version in since("0.3.0"):
