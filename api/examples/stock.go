@@ -1,4 +1,4 @@
-// A client with only the standard library; ../docs/other-languages.md explains it.
+// A client with only the standard library; ../docs/reference/other-languages.md explains it.
 package main
 
 import (

@@ -5,6 +5,8 @@ import re
 from links import LINK
 
 INDEXES = {"api/docs": "api/docs/README.md", "deploy/docs": "api/docs/README.md",
+           "api/docs/reference": "api/docs/README.md",
+           "deploy/docs/reference": "api/docs/README.md",
            "api/protocol": "api/protocol/README.md"}
 
 

@@ -42,12 +42,13 @@ class Tree:
         return sorted(set(found))
 
     def sources(self):
-        """The C files of the programs."""
-        return self.files({".c", ".h"}, CODE)
+        """The C files of the programs. The examples are for users, and have other rules."""
+        return [path for path in self.files({".c", ".h"}, CODE)
+                if not path.startswith("api/examples/")]
 
     def all_c(self):
         """The C files of programs and tests."""
-        return self.files({".c", ".h"}, CODE + ("tests",))
+        return sorted(self.sources() + self.files({".c", ".h"}, ("tests",)))
 
     def text(self, path):
         if path not in self._text:

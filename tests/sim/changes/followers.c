@@ -374,8 +374,8 @@ static bool may_refill_lack_witnesses(const struct sim *sim)
     return sim_followers_are_refills_unlisted(sim) && forgot > (sim->map_count > 1 ? 0 : 1);
 }
 
-/* These are the reasons of api/docs/changes.md, "Starting again". Plans that were over when the
- * position was taken are none, and neither are the nodes that had left by then. */
+/* These are the reasons of api/docs/reference/changes.md, "Starting again". Plans that were over
+ * when the position was taken are none, and neither are the nodes that had left by then. */
 void sim_followers_judge_too_old(struct sim *sim, struct sim_position_origin origin)
 {
     const uint64_t grace_us = sim->swarm.grace_ms * SIM_MS;

@@ -126,7 +126,7 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
             f"Partition {number} has {size(large['bytes'])}, and the median one "
             f"{size(large['median_bytes'])}. More nodes cannot spread it. If a key group is the "
             f"cause, GET /v1/kv/NAMESPACE?partitions={number}-{number} shows its keys; see "
-            "api/docs/key-groups.md.")
+            "api/docs/reference/key-groups.md.")
     if unlisted := cluster.get("unlisted_proxies"):
         lines.append(printable(
             f"Not listed in the map: {', '.join(unlisted)}. Such a proxy answers 503 to the "

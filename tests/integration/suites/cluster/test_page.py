@@ -134,7 +134,7 @@ class Page(ClusterTest):
         self.assertEqual(run.returncode, 0, run.stderr)
 
     def test_the_page_explains_each_member_of_a_receipt(self):
-        reference = (ROOT / "api" / "docs" / "levels.md").read_text()
+        reference = (ROOT / "api/docs/reference/levels.md").read_text()
         table = reference.split("\n## Receipts\n")[1].split("\n## ")[0]
         members = {name for row in re.findall(r"(?m)^\| (`.*?) \|", table)
                    for name in re.findall("`([a-z]+)`", row)}

@@ -106,11 +106,11 @@ class EveryTime(unittest.TestCase):
                 self.assertRegex(answer.strip(), pattern)
 
     def test_a_node_is_lost_and_replaced(self):
-        """By the commands in the tutorial."""
+        """By the commands in the manual."""
         start = self.quickstart
         self.assert_succeeds(start.begin("start"))
         commands = re.search(r"(?ms)^kill -9 .*?replace node-2$",
-                             (ROOT / "api/docs/tutorial.md").read_text())
+                             (ROOT / "api/docs/reference/failures.md").read_text())
         put, replaced, got = self.shell([
             f"curl --noproxy '*' -sf -X PUT -d here http://127.0.0.1:{start.port}/v1/kv/bank/key",
             commands[0],

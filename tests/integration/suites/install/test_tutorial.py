@@ -22,12 +22,14 @@ from manual.quickstart import Quickstart
 
 # Their examples build on each other, in this order.
 DOCUMENTS = tuple(f"api/docs/{name}.md" for name in (
-    "tutorial", "levels", "keys", "collections", "listings", "batches", "ledgers", "retries"))
+    "tutorial", "payments", "collections", "levels", "keys", "listings", "retries",
+    "reference/levels", "reference/collections", "reference/batches", "reference/ledgers",
+    "reference/retries"))
 
 
 class Documents(unittest.TestCase):
     def test_no_page_with_examples_is_left_out(self):
-        pages = {page.relative_to(ROOT).as_posix() for page in (ROOT / "api" / "docs").glob("*.md")
+        pages = {page.relative_to(ROOT).as_posix() for page in (ROOT / "api/docs").rglob("*.md")
                  if examples_of(page.read_text(encoding="utf-8"))}
         self.assertEqual(pages, set(DOCUMENTS))
 

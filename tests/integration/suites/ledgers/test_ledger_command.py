@@ -88,7 +88,7 @@ class Command(LedgerTest):
 
 
 class MovingOver(LedgerTest):
-    """The steps are those of api/docs/ledgers.md."""
+    """The steps are those of api/docs/reference/ledgers.md."""
 
     def is_counter(self, client: Client, account: str) -> bool:
         answer = client.get(account, "level=strong")

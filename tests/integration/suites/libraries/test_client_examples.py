@@ -19,8 +19,8 @@ from traffic.faulty_relay import FaultyRelay
 CLIENTS = ROOT / "api" / "clients"
 PAGES = {"python": ROOT / "api/docs/python.md", "js": ROOT / "api/docs/javascript.md"}
 TESTING = "## Test your application"
-OTHER_LANGUAGES = ROOT / "api" / "docs" / "other-languages.md"
-IN_GO = ROOT / "api" / "examples" / "stock.go"
+OTHER_LANGUAGES = ROOT / "api/docs/reference/other-languages.md"
+EXAMPLES = ROOT / "api" / "examples"
 SAID = """Ada
 nothing happened: counter-bound
 level: session
@@ -135,12 +135,15 @@ class Examples(ClusterTest):
 
     def test_java(self):
         need("javac", "default-jdk-headless")
-        self.assert_sells_by_hand("java", self.program(OTHER_LANGUAGES, "java", "Stock.java"))
+        source = self.program(EXAMPLES / "Stock.java", "java", "Stock.java")
+        self.call("javac", "-Xlint:all", "-Werror", source)
+        self.assert_sells_by_hand("java", "Stock")
 
     def test_go(self):
         need("go", "golang-go")
         program = self.folder / "stock"
-        self.call("go", "build", "-o", program, self.program(IN_GO, "go", "stock.go"),
+        self.call("go", "build", "-o", program,
+                  self.program(EXAMPLES / "stock.go", "go", "stock.go"),
                   GOCACHE=str(self.folder / "cache"), GOFLAGS="-mod=mod", GOPROXY="off")
         q = self.enterContext(quorate.Quorate(f"http://127.0.0.1:{self.client.port}", timeout=LONG))
 
@@ -159,7 +162,7 @@ class Examples(ClusterTest):
         self.assertRegex(self.call(program), "unknown, .*forbidden")
 
     def test_c(self):
-        program, source = self.folder / "stock", self.program(OTHER_LANGUAGES, "c", "stock.c")
+        program, source = self.folder / "stock", self.program(EXAMPLES / "stock.c", "c", "stock.c")
         self.call("cc", "-Wall", "-Wextra", "-Werror", source, "-lcurl", "-o", program)
         self.assert_sells_by_hand(program)
 

@@ -10,7 +10,7 @@ from client import ROOT
 from cluster import ClusterTest, die_with_parent, wait_until
 
 WAIT = "wait=50s"
-REFERENCE = (ROOT / "api" / "docs" / "changes.md").read_text(encoding="utf-8")
+REFERENCE = (ROOT / "api/docs/reference/changes.md").read_text(encoding="utf-8")
 SHOWN = "http://127.0.0.1:8080/v1/kv/default/colour"
 
 
