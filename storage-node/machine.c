@@ -26,10 +26,12 @@ static uint64_t setting_or_default(uint64_t setting, uint64_t fitting)
 struct quo_node_sizes quo_machine_choose_sizes(struct quo_machine machine,
                                                const struct quo_node_settings *settings)
 {
-    const uint64_t memory = setting_or_default(settings->memory_bytes, machine.memory_bytes);
+    const uint64_t memory =
+        setting_or_default(settings->memory_bytes, machine.memory_bytes) / settings->shared_by;
+    const uint32_t cores = machine.cores / (uint32_t)settings->shared_by;
     const uint64_t spare = memory - QUO_MIN(memory, MEMORY_LEAST);
-    const uint32_t readers = QUO_MAX(machine.cores, READERS_LEAST);
-    const uint32_t compactions = QUO_MAX(machine.cores / CORES_PER_COMPACTION, 1u);
+    const uint32_t readers = QUO_MAX(cores, READERS_LEAST);
+    const uint32_t compactions = QUO_MAX(cores / CORES_PER_COMPACTION, 1u);
 
     return (struct quo_node_sizes){
         .memory_bytes = memory,

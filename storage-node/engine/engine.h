@@ -21,6 +21,7 @@ struct quo_engine_options {
     uint64_t changes_bytes;      /* for QUO_FAMILY_CHANGES; UINT64_MAX: it grows with the data */
     uint64_t disk_reserve_bytes; /* New data leaves these free, and commits a third of them. */
     uint64_t erase_every_ms;     /* between two rewrites of all tables; 0: there are none */
+    uint32_t neighbours;         /* So many other nodes need as much room on the same disk. */
     uint32_t reader_threads;     /* 1 to 64: for single keys, and as many again for ranges */
     uint32_t compaction_threads; /* 0: one */
     uint32_t open_tables_max;    /* 0: QUO_ENGINE_OPEN_TABLES */

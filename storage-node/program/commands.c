@@ -1,4 +1,4 @@
-/* This file carries out --init, --check and --accept-loss, none of which starts the node. */
+/* This file carries out the options that do not start the node, such as --init and --check. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,6 +33,14 @@ static bool parse_id(const char *text, uint64_t *ret)
     if (quo_identity_create(arguments->data, cluster, &identity, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     printf("%016" PRIx64 "\n", identity.replica);
+    exit(fflush(stdout) == 0 ? 0 : 1);
+}
+
+[[noreturn]] void quo_node_print_resources(void)
+{
+    const struct quo_machine machine = quo_machine_read_limits("");
+
+    printf("%" PRIu32 " %" PRIu64 "\n", machine.cores, machine.memory_bytes);
     exit(fflush(stdout) == 0 ? 0 : 1);
 }
 

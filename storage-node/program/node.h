@@ -82,6 +82,7 @@ bool quo_node_fits_grace(const struct quo_map *map);
 /* commands.c has the options that do one thing and exit. */
 
 [[noreturn]] void quo_node_init(const struct quo_node_arguments *arguments);
+[[noreturn]] void quo_node_print_resources(void);
 /* Refuses what a start refuses, but for what only a start can find out, and changes nothing. */
 [[noreturn]] void quo_node_check(const struct quo_node_arguments *arguments);
 [[noreturn]] void quo_node_accept_loss(const struct quo_node_arguments *arguments);

@@ -130,6 +130,22 @@ static void expect_range(struct quo_range *range, enum quo_status status)
     engine->ops->range_release(engine, range);
 }
 
+TEST(a_store_leaves_a_reserve_for_each_neighbour_on_its_disk)
+{
+    struct quo_store_space alone, shared;
+
+    assert_true(engine->ops->space(engine, &alone));
+    engine->ops->batch_free(engine, writes);
+    engine->ops->close(engine);
+    wanted.neighbours = 3;
+    assert_int_equal(quo_store_rocksdb_open(&wanted, &engine, why, sizeof why), QUO_OK);
+    writes = engine->ops->batch_new(engine);
+    assert_true(engine->ops->space(engine, &shared));
+    assert_true(alone.free - alone.room > wanted.disk_reserve_bytes);
+    assert_int_equal(shared.free - shared.room, 4 * (alone.free - alone.room));
+    assert_int_equal(shared.free - shared.spare, 4 * (alone.free - alone.spare));
+}
+
 TEST(a_write_that_may_have_been_stored_is_the_last)
 {
     static const char *const unknown[] = {

@@ -40,6 +40,7 @@ struct rocks_store {
     /* New data leaves room for a compaction, and `reserve` bytes. Reads may use a third of those,
      * deletes another, and no commit may use the last third, which is `floor`. */
     uint64_t reserve, floor;
+    uint32_t neighbours; /* These may compact at the same time, and `reserve` includes theirs. */
     void (*tell)(const char *event, const char *sentence); /* or NULL */
 
     rocksdb_readoptions_t *read_cached; /* reads only from memory, or fails as "incomplete" */

@@ -76,7 +76,8 @@ void quo_trim_change_list_if_due(struct quo_trim *trim, const struct quo_databas
     const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
     const uint64_t limit =
         trim->bytes_max != UINT64_MAX ? trim->bytes_max : find_growing_limit(files);
-    const uint64_t last = find_last_key_to_trim(files, QUO_MIN(limit, disk_size / DISK_SHARE));
+    const uint64_t share = disk_size / DISK_SHARE / (1 + trim->neighbours);
+    const uint64_t last = find_last_key_to_trim(files, QUO_MIN(limit, share));
     rocksdb_livefiles_destroy(files);
     if (last == 0)
         return;

@@ -10,6 +10,7 @@ struct quo_trim {
     uint64_t bytes_max;   /* as changes_bytes in the options */
     uint64_t every_bytes; /* the tables are checked whenever this many bytes have been written */
     uint64_t left_bytes;  /* the bytes left until the next check; 0 at first */
+    uint32_t neighbours;  /* The lists of so many other nodes share the same part of the disk. */
 };
 
 /* Call before each write of `bytes`, with the database open. `directory` is that of the store. */

@@ -34,6 +34,7 @@ static int begin(void **state)
     settings.memory_bytes = settings.record_cache_bytes = settings.cache_bytes = QUO_CONFIG_AUTO;
     settings.write_buffer_bytes = QUO_CONFIG_AUTO;
     settings.reader_threads = settings.compaction_threads = QUO_CONFIG_AUTO;
+    settings.shared_by = 1;
     scratch_make(&scratch);
     return 0;
 }
@@ -132,6 +133,19 @@ TEST(sizes_follow_the_machine)
         assert_int_equal(sizes.reader_threads, rows[i].readers);
         assert_int_equal(sizes.compaction_threads, rows[i].compactions);
     }
+}
+
+TEST(nodes_divide_the_machine_that_they_share)
+{
+    const struct quo_machine machine = {8 * GIB, 32};
+
+    settings.shared_by = 4;
+    const struct quo_node_sizes sizes = quo_machine_choose_sizes(machine, &settings);
+    assert_int_equal(sizes.record_cache_bytes, 320 * MIB);
+    assert_int_equal(sizes.reader_threads, 8);
+    assert_int_equal(sizes.compaction_threads, 4);
+    settings.memory_bytes = 4 * GIB;
+    assert_int_equal(quo_machine_choose_sizes(machine, &settings).memory_bytes, GIB);
 }
 
 TEST(what_is_set_counts)
