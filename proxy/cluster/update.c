@@ -5,6 +5,7 @@
 #include "api/shared/base/list.h"
 #include "api/shared/map/io/program_map.h"
 #include "api/shared/map/keeping.h"
+#include "api/shared/map/machines.h"
 #include "proxy/cluster/rules/plan.h"
 #include "proxy/service/nodes/survey.h"
 #include "quorate/collection.h"
@@ -356,17 +357,18 @@ static void build_on_own_map_if_in_force(void *context, const struct quo_survey_
 {
     struct quo_update *update = context;
     const struct quo_map *own = &(*update->updates->newest)->map;
+    const struct quo_votes votes = quo_map_divide_votes(update->updates->map);
     uint32_t agreeing = 0, newest = 0;
 
     for (uint32_t i = 0; i < count; i++) {
         struct quo_msg_mapped mapped;
         if (!answers[i].is_there || quo_msg_mapped_decode(answers[i].body, &mapped) != QUO_OK)
             continue;
-        agreeing += mapped.epoch == own->epoch;
+        agreeing += mapped.epoch == own->epoch ? votes.of[answers[i].node] : 0;
         newest = QUO_MAX(newest, mapped.epoch);
     }
     update->updates->untaken_epoch = newest != 0 && newest < own->epoch ? own->epoch : 0;
-    const bool have_most = 2 * agreeing > own->node_count - quo_map_count_leaving(own);
+    const bool have_most = 2 * agreeing > QUO_MACHINE_VOTE * quo_map_count_machines(own);
     if (update->is_stored_invalid ? newest == own->epoch && have_most : newest >= own->epoch)
         make_and_store_next_map(update, NULL, quo_slice(NULL, 0));
     else

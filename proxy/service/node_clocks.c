@@ -26,7 +26,8 @@ bool quo_node_clocks_get_offset(const struct quo_node_clocks *clocks, uint32_t n
 }
 
 uint64_t quo_node_clocks_base_ms_if_we_lag(const struct quo_node_clocks *clocks, uint32_t count,
-                                           uint64_t wall_ms, uint64_t mono_us)
+                                           const uint16_t *votes, uint64_t wall_ms,
+                                           uint64_t mono_us)
 {
     uint32_t heard = 0, ahead = 0;
     int64_t least_ms = INT64_MAX;
@@ -36,10 +37,10 @@ uint64_t quo_node_clocks_base_ms_if_we_lag(const struct quo_node_clocks *clocks,
 
         if (!quo_node_clocks_get_offset(clocks, node, wall_ms, mono_us, &ms))
             continue;
-        heard++;
+        heard += votes[node];
         if (ms <= QUO_SKEW_MAX_MS)
             continue;
-        ahead++;
+        ahead += votes[node];
         least_ms = QUO_MIN(least_ms, ms);
     }
     return 2 * ahead > heard ? wall_ms + (uint64_t)least_ms - mono_us / 1000 : 0;

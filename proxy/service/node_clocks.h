@@ -26,9 +26,11 @@ void quo_node_clocks_record_time(struct quo_node_clocks *clocks, uint64_t node, 
 bool quo_node_clocks_get_offset(const struct quo_node_clocks *clocks, uint32_t node,
                                 uint64_t wall_ms, uint64_t mono_us, int64_t *ret_ms);
 /* Finds a clock to use if ours, which reads wall_ms at mono_us, is behind. It is behind if more
- * than half of the known clocks of the first `count` nodes are over QUO_SKEW_MAX_MS ahead. Returns
- * what the earliest of those read when our monotonic clock read 0, or 0 if ours is not behind. */
+ * than half of the known clocks of the first `count` nodes are over QUO_SKEW_MAX_MS ahead, each
+ * counted with its node's vote. Returns what the earliest of those read when our monotonic clock
+ * read 0, or 0 if ours is not behind. */
 uint64_t quo_node_clocks_base_ms_if_we_lag(const struct quo_node_clocks *clocks, uint32_t count,
-                                           uint64_t wall_ms, uint64_t mono_us);
+                                           const uint16_t *votes, uint64_t wall_ms,
+                                           uint64_t mono_us);
 
 #endif

@@ -1,5 +1,7 @@
 #include "api/shared/map/spread.h"
 
+#include "api/shared/map/machines.h"
+
 uint32_t quo_map_assign_zone_numbers(const struct quo_map *map, uint16_t ret[QUO_NODES_MAX])
 {
     uint32_t count = 0;
@@ -112,16 +114,23 @@ uint32_t quo_map_count_ill_spread_partitions(const struct quo_map *map)
     return count;
 }
 
+typedef bool are_together_fn(const struct quo_node_info *a, const struct quo_node_info *b);
+
+static bool have_same_host(const struct quo_node_info *a, const struct quo_node_info *b)
+{
+    return strcmp(a->host, b->host) == 0;
+}
+
 static struct quo_shared_machine find_shared_machine_in_entry(const struct quo_map *map,
-                                                              const struct quo_entry *entry)
+                                                              const struct quo_entry *entry,
+                                                              are_together_fn *are_together)
 {
     int nodes[QUO_REPLICAS_MAX];
 
     for (uint8_t i = 0; i < entry->n; i++) {
         nodes[i] = quo_map_node(map, entry->replicas[i]);
         for (uint8_t at = 0; at < i && nodes[i] >= 0 && map->nodes[nodes[i]].port != 0; at++) {
-            if (nodes[at] >= 0 &&
-                strcmp(map->nodes[nodes[at]].host, map->nodes[nodes[i]].host) == 0)
+            if (nodes[at] >= 0 && are_together(&map->nodes[nodes[at]], &map->nodes[nodes[i]]))
                 return (struct quo_shared_machine){&map->nodes[QUO_MIN(nodes[at], nodes[i])],
                                                    &map->nodes[QUO_MAX(nodes[at], nodes[i])]};
         }
@@ -129,7 +138,8 @@ static struct quo_shared_machine find_shared_machine_in_entry(const struct quo_m
     return (struct quo_shared_machine){};
 }
 
-struct quo_shared_machine quo_map_find_shared_machine(const struct quo_map *map, bool planned)
+static struct quo_shared_machine find_shared_machine(const struct quo_map *map, bool planned,
+                                                     are_together_fn *are_together)
 {
     struct quo_shared_machine shared = {};
 
@@ -137,9 +147,21 @@ struct quo_shared_machine quo_map_find_shared_machine(const struct quo_map *map,
         struct quo_entry target;
         if (planned)
             quo_map_get_target_entry(map, i, &target);
-        shared = find_shared_machine_in_entry(map, planned ? &target : &map->entries[i]);
+        shared =
+            find_shared_machine_in_entry(map, planned ? &target : &map->entries[i], are_together);
     }
     return shared;
+}
+
+struct quo_shared_machine quo_map_find_shared_machine(const struct quo_map *map, bool planned)
+{
+    return find_shared_machine(map, planned, have_same_host);
+}
+
+struct quo_shared_machine quo_map_find_shared_joined_machine(const struct quo_map *map,
+                                                             bool planned)
+{
+    return find_shared_machine(map, planned, quo_same_machine);
 }
 
 bool quo_map_has_machines_without_zones(const struct quo_map *map)

@@ -47,6 +47,9 @@ struct quo_shared_machine {
 
 /* Looks in the entries, or in the running plan's target if `planned` is set. */
 struct quo_shared_machine quo_map_find_shared_machine(const struct quo_map *map, bool planned);
+/* Likewise, but only among nodes that quorate join has started together (machines.h). */
+struct quo_shared_machine quo_map_find_shared_joined_machine(const struct quo_map *map,
+                                                             bool planned);
 
 /* Returns whether the staying nodes are on several machines, but have no zones that would keep a
  * key's replicas apart. A map with a loopback address can work on only one machine. */

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "api/shared/map/machines.h"
 #include "proxy/cluster/rules/partition.h"
 
 #define NAMES_MAX 100u /* If their names are longer, the command finds the silent nodes itself. */
@@ -13,7 +14,9 @@ struct incident {
     struct quo_advice_draft *draft;
     struct quo_advice *advice;
     const struct quo_node_info *lost; /* One of the silent nodes, if possible one that stays. */
-    uint32_t spares;                  /* The silent nodes that no plan removes yet. */
+    uint32_t machines;                /* The machines of the silent nodes. */
+    uint32_t spares;                  /* Those of them that no plan removes yet. */
+    uint32_t spare_nodes;             /* The silent nodes of those. */
     bool needs_destruction;           /* They could form a quorum by themselves [K3]. */
     char why[QUO_REMEDY_MAX - 48];
 };
@@ -24,6 +27,16 @@ struct incident {
 static bool is_silent(const struct incident *in, uint64_t replica)
 {
     return !quo_facts_find_node(in->facts, replica).answers;
+}
+
+/* The commands take the name of one node for all the silent nodes of its machine. */
+static bool is_first_silent_of_machine(const struct incident *in, const struct quo_node_info *node)
+{
+    const struct quo_node_info *first = in->map->nodes;
+
+    while (first < node && !(quo_same_machine(first, node) && is_silent(in, first->replica)))
+        first++;
+    return first == node && is_silent(in, node->replica);
 }
 
 static bool could_silent_nodes_serve(const struct incident *in)
@@ -153,8 +166,10 @@ static void advise_recovery(struct incident *in)
     char names[NAMES_MAX] = "", spares[SPARES_SHOWN_MAX * 20] = "";
     size_t len = 0;
 
-    for (uint32_t i = 0; i < spec->count && len < sizeof names; i++)
-        len += (size_t)snprintf(names + len, sizeof names - len, " %s", spec->changes[i].name);
+    for (uint32_t i = 0; i < in->map->node_count && len < sizeof names; i++) {
+        if (is_first_silent_of_machine(in, &in->map->nodes[i]))
+            len += (size_t)snprintf(names + len, sizeof names - len, " %s", in->map->nodes[i].name);
+    }
     for (unsigned i = 1; i <= QUO_MIN(in->spares, SPARES_SHOWN_MAX); i++) {
         const bool skips = i == SPARES_SHOWN_MAX && in->spares > i;
         snprintf(spares + strlen(spares), sizeof spares - strlen(spares), "%s NEW%u=HOST:PORT",
@@ -185,12 +200,13 @@ static void advise_on_silent_nodes(struct incident *in)
     const struct quo_advice_draft *draft = in->draft;
 
     in->needs_destruction = could_silent_nodes_serve(in);
-    if (in->map->plan.id == 0 && !in->needs_destruction && is_exactly_one_zone_silent(in) &&
-        try_request(in, false, false)) {
+    const bool is_one_large_machine = in->machines == 1 && in->spare_nodes > 1;
+    if (in->map->plan.id == 0 && !in->needs_destruction && !is_one_large_machine &&
+        is_exactly_one_zone_silent(in) && try_request(in, false, false)) {
         SET_STEP(in, QUO_ADVICE_REQUEST, "quorate remove --zone %s", in->lost->zone);
         return;
     }
-    if (in->map->node_count + in->spares > QUO_NODES_MAX)
+    if (in->map->node_count + in->spare_nodes > QUO_NODES_MAX)
         in->spares = 0;
     if (!try_request(in, in->spares > 0, false) &&
         (draft->size.lacking == 0 || !try_request(in, in->spares > 0, true)))
@@ -214,6 +230,10 @@ void quo_advise_next_step(const struct quo_map *map, const struct quo_cluster_fa
         if (!is_silent(&in, node->replica))
             continue;
         ret->silent++;
+        in.spare_nodes += !node->leaving;
+        if (!is_first_silent_of_machine(&in, node))
+            continue;
+        in.machines++;
         in.spares += !node->leaving;
         in.lost = in.lost == NULL || !node->leaving ? node : in.lost;
     }
@@ -234,7 +254,8 @@ void quo_advise_next_step(const struct quo_map *map, const struct quo_cluster_fa
         SET_STEP(&in, QUO_ADVICE_PREPARE, "first %s, and ask again", facts->obstacle);
     else if (!advise_on_voteless_node(&in))
         advise_on_silent_nodes(&in);
-    snprintf(ret->sentence, sizeof ret->sentence, "Start %s; if %s gone for good: %s.",
-             ret->silent == 1 ? in.lost->name : "the silent nodes",
-             ret->silent == 1 ? "it is" : "they are all", ret->remedy);
+    snprintf(ret->sentence, sizeof ret->sentence, "Start %s%s; if %s gone for good: %s.",
+             in.machines == 1 && ret->silent > 1 ? "the machine of " : "",
+             in.machines == 1 ? in.lost->name : "the silent nodes",
+             in.machines == 1 ? "it is" : "they are all", ret->remedy);
 }

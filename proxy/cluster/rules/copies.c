@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/shared/map/machines.h"
 #include "quorate/own_namespace.h"
 
 #define APPEND(text, ...)                                                                          \
@@ -54,15 +55,6 @@ struct quo_copies_choice quo_copies_decode_choice(struct quo_slice bytes)
 
 /* What should grow */
 
-static uint32_t count_staying_nodes(const struct quo_map *map)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < map->node_count; i++)
-        count += map->nodes[i].port != 0 && !map->nodes[i].leaving;
-    return count;
-}
-
 /* The cluster's own namespace gets the replicas of the first map. Only a growth changes that, and
  * it leaves a mark in every entry. */
 static bool began_with_three_copies(const struct quo_map *map)
@@ -77,11 +69,11 @@ static bool began_with_three_copies(const struct quo_map *map)
 /* Only a namespace whose quorums are majorities can get more replicas. In a cluster that began with
  * three copies, a smaller n was given, if only in a map file. */
 static bool lacks_copies(const struct quo_map *map, const struct quo_copies_choice *choice,
-                         const struct quo_namespace *ns, uint32_t nodes)
+                         const struct quo_namespace *ns, uint32_t machines)
 {
     const unsigned majority = ns->n / 2u + 1;
 
-    return ns->n < QUO_MIN(nodes, QUO_COPIES) && ns->rs == majority && ns->ws == majority &&
+    return ns->n < QUO_MIN(machines, QUO_COPIES) && ns->rs == majority && ns->ws == majority &&
            !quo_namespace_is_removed(ns) && !is_given(choice, ns->id) &&
            !began_with_three_copies(map);
 }
@@ -89,21 +81,30 @@ static bool lacks_copies(const struct quo_map *map, const struct quo_copies_choi
 bool quo_copies_should_grow(const struct quo_map *map, const struct quo_copies_choice *choice,
                             const struct quo_namespace *ns)
 {
-    const uint32_t nodes = count_staying_nodes(map);
+    const uint32_t machines = quo_map_count_machines(map);
 
-    return nodes >= QUO_COPIES && lacks_copies(map, choice, ns, nodes);
+    return machines >= QUO_COPIES && lacks_copies(map, choice, ns, machines);
+}
+
+static bool has_further_nodes(const struct quo_map *map)
+{
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (quo_further_node_ending(map->nodes[i].name)[0] != '\0')
+            return true;
+    }
+    return false;
 }
 
 bool quo_advise_on_copies(const struct quo_map *map, const struct quo_copies_choice *choice,
                           char ret[QUO_COPIES_ADVICE_MAX])
 {
-    const uint32_t nodes = count_staying_nodes(map);
+    const uint32_t machines = quo_map_count_machines(map);
     const struct quo_namespace *state = quo_map_cluster_namespace(map), *worst = NULL;
 
     ret[0] = '\0';
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         const struct quo_namespace *ns = &map->namespaces[i];
-        if (ns != state && lacks_copies(map, choice, ns, nodes) &&
+        if (ns != state && lacks_copies(map, choice, ns, machines) &&
             (worst == NULL || ns->n < worst->n))
             worst = ns;
     }
@@ -112,16 +113,17 @@ bool quo_advise_on_copies(const struct quo_map *map, const struct quo_copies_cho
                worst->n == 1
                    ? "one copy of each key, so a lost disk loses keys"
                    : "two copies of each key, so its strong requests fail when one node does");
-    else if (state != NULL && lacks_copies(map, choice, state, nodes))
+    else if (state != NULL && lacks_copies(map, choice, state, machines))
         APPEND(ret, "The cluster's own state has %s, so one failed node can block changes to it.",
                state->n == 1 ? "one copy" : "two copies");
     else
         return false;
     if (choice->is_declined)
         APPEND(ret, " That was chosen; quorate copies grow changes it.");
-    else if (nodes < QUO_COPIES)
-        APPEND(ret, " For three copies, add a third node.");
+    else if (machines < QUO_COPIES)
+        APPEND(ret, " For three copies, add a third %s.",
+               has_further_nodes(map) ? "machine" : "node");
     else
         APPEND(ret, " For three copies, run quorate copies grow; to decline, quorate copies keep.");
-    return nodes >= QUO_COPIES && !choice->is_declined;
+    return machines >= QUO_COPIES && !choice->is_declined;
 }

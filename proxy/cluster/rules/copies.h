@@ -1,5 +1,5 @@
 /* Finds the namespaces that have fewer copies than the cluster could keep, although nobody chose
- * that. It happens when a cluster has grown from one or two nodes. Pure. */
+ * that. It happens when a cluster has grown from one or two machines. Pure. */
 #ifndef QUORATE_PROXY_CLUSTER_RULES_COPIES_H
 #define QUORATE_PROXY_CLUSTER_RULES_COPIES_H
 
@@ -27,13 +27,13 @@ struct quo_slice quo_copies_encode_choice(const struct quo_copies_choice *choice
 struct quo_copies_choice quo_copies_decode_choice(struct quo_slice bytes);
 
 /* Returns whether this namespace of `map`, which may be the cluster's own, can get three copies
- * now, and has fewer only for lack of nodes. `is_declined` does not count here. */
+ * now, and has fewer only for lack of machines. `is_declined` does not count here. */
 bool quo_copies_should_grow(const struct quo_map *map, const struct quo_copies_choice *choice,
                             const struct quo_namespace *ns);
 
 #define QUO_COPIES_ADVICE_MAX 320u
 /* Writes the risk and what ends it, or "" if there is nothing to say. Returns whether that is a
- * trouble: there are enough nodes, and the operator has not declined. */
+ * trouble: there are enough machines, and the operator has not declined. */
 bool quo_advise_on_copies(const struct quo_map *map, const struct quo_copies_choice *choice,
                           char ret[QUO_COPIES_ADVICE_MAX]);
 

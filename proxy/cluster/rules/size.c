@@ -1,6 +1,7 @@
 /* Works out what a plan moves, and whether nodes have room for it. */
 #include <stdio.h>
 
+#include "api/shared/map/machines.h"
 #include "proxy/cluster/rules/plan.h"
 #include "quorate/own_namespace.h"
 
@@ -211,6 +212,33 @@ static void tally_large_partitions(const struct quo_map *map, const struct quo_p
     }
 }
 
+/* The nodes of a machine share its disk, and each reports all of its room. */
+static enum quo_plan_fault check_room_of_machine(const struct quo_map *next, uint32_t node,
+                                                 const struct quo_plan_size *size,
+                                                 const uint64_t *needs, uint64_t room, char *why,
+                                                 size_t why_size)
+{
+    uint64_t needed = 0;
+    uint32_t copies = 0;
+    char has_text[32], needs_text[32];
+
+    for (uint32_t i = 0; i < next->node_count; i++) {
+        if (quo_same_machine(&next->nodes[node], &next->nodes[i])) {
+            needed += needs[i];
+            copies += size->copies[i];
+        }
+    }
+    if (room >= needed)
+        return QUO_PLAN_FINE;
+    format_byte_size(room, has_text);
+    format_byte_size(needed, needs_text);
+    snprintf(why, why_size,
+             "%s has room for %s on its disk, and needs %s for the %u partitions that it would "
+             "get.",
+             next->nodes[node].name, has_text, needs_text, (unsigned)copies);
+    return QUO_PLAN_NO_ROOM;
+}
+
 enum quo_plan_fault quo_plan_check_disk_space(const struct quo_map *next,
                                               struct quo_plan_size *size,
                                               const struct quo_plan_disk *disks, char *why,
@@ -218,7 +246,8 @@ enum quo_plan_fault quo_plan_check_disk_space(const struct quo_map *next,
 {
     uint32_t held[QUO_NODES_MAX] = {0};
     struct large_partitions large = {0};
-    uint64_t bytes = 0, partitions = 0;
+    uint64_t needs[QUO_NODES_MAX], bytes = 0, partitions = 0;
+    enum quo_plan_fault fault = QUO_PLAN_FINE;
 
     count_partitions_per_node(next, held);
     tally_large_partitions(next, disks, held, &large);
@@ -238,19 +267,13 @@ enum quo_plan_fault quo_plan_check_disk_space(const struct quo_map *next,
             large.gets_bytes[i] - QUO_MIN(large.gets_bytes[i], size->each * large.gets_count[i]);
         size->excess += excess;
         /* Add 10 %, because tables exist twice while they are being compacted. */
-        const uint64_t needed = (size->each * size->copies[i] + excess) / 10 * 11;
+        needs[i] = (size->each * size->copies[i] + excess) / 10 * 11;
+    }
+    for (uint32_t i = 0; i < next->node_count && fault == QUO_PLAN_FINE; i++) {
         /* A joining node deletes any data that it has from an earlier membership. */
         const uint64_t old = held[i] == 0 && disks[i].held != UINT64_MAX ? disks[i].held : 0;
-        char has[32], needs[32];
-        if (disks[i].room == UINT64_MAX || disks[i].room + old >= needed)
-            continue;
-        format_byte_size(disks[i].room + old, has);
-        format_byte_size(needed, needs);
-        snprintf(why, why_size,
-                 "%s has room for %s on its disk, and needs %s for the %u partitions that it would "
-                 "get.",
-                 next->nodes[i].name, has, needs, (unsigned)size->copies[i]);
-        return QUO_PLAN_NO_ROOM;
+        if (disks[i].room != UINT64_MAX)
+            fault = check_room_of_machine(next, i, size, needs, disks[i].room + old, why, why_size);
     }
-    return QUO_PLAN_FINE;
+    return fault;
 }

@@ -242,6 +242,23 @@ TEST_WITH(a_proxy_follows_most_nodes, set_up_proxy, tear_down)
     assert_int_equal(bed.newest->map.epoch, 9);
 }
 
+TEST_WITH(the_nodes_of_a_machine_have_one_vote_together, set_up_proxy, tear_down)
+{
+    memcpy(bed.map->nodes[1].name, "n1_n2", sizeof "n1_n2");
+    bed.map->nodes[2].host[0] = 'i';
+    bed.mono_us = 10;
+    up(2);
+    receive(&bed.nodes, 2, QUO_MESSAGE_MAPPED, 5, false);
+    assert_int_equal(bed.current_us, 10);
+    up(0);
+    up(1);
+    receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 9, true);
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 9, false);
+    assert_int_equal(bed.offered, 0);
+    receive(&bed.nodes, 2, QUO_MESSAGE_MAPPED, 9, false);
+    assert_int_equal(bed.offered, 1);
+}
+
 TEST_WITH(a_refused_map_does_not_block_another_of_its_epoch, set_up, tear_down)
 {
     up(0);

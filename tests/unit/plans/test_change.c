@@ -1,4 +1,5 @@
 /* From what an operator wants to the map that a plan begins with. */
+#include "api/shared/map/machines.h"
 #include "api/shared/map/zone_loss.h"
 #include "proxy/cluster/inquiry.h"
 #include "proxy/cluster/rules/plan.h"
@@ -704,6 +705,50 @@ TEST(a_shared_machine_stops_no_recovery_and_no_cluster_that_has_one)
     setup(NULL); /* This cluster begins to leave its only machine. */
     snprintf(want(QUO_PLAN_ADD, "")->node.host, sizeof map.nodes[0].host, "10.0.0.2");
     assert_int_equal(start(), QUO_PLAN_FINE);
+}
+
+/* Three machines, each a zone with two nodes. */
+static void set_up_large_machines(void)
+{
+    setup(NULL);
+    for (uint64_t replica = 104; replica <= 106; replica++)
+        small_map_add_node(&map, replica, "more");
+    for (uint32_t i = 0; i < map.node_count; i++) {
+        struct quo_node_info *node = &map.nodes[i];
+        snprintf(node->name, sizeof node->name, "m%u%s", i / 2, i % 2 == 1 ? "_n2" : "");
+        snprintf(node->host, sizeof node->host, "10.0.0.%u", i / 2);
+        snprintf(node->zone, sizeof node->zone, "machine-%u", i / 2);
+    }
+    quo_map_place(&map);
+}
+
+TEST(no_plan_puts_two_replicas_onto_a_machine_that_has_joined)
+{
+    set_up_large_machines();
+    assert_int_equal(quo_map_count_machines(&map), 3);
+    spec.replicas = 4;
+    assert_int_equal(start(), QUO_PLAN_TOO_FEW);
+    assert_non_null(strstr(why, "on one machine. 4 replicas need as many zones"));
+    spec = (struct quo_plan_spec){.may_amend = true}; /* The machine is silent. */
+    want(QUO_PLAN_REMOVE, "m2");
+    want(QUO_PLAN_REMOVE, "m2_n2");
+    assert_int_equal(start(), QUO_PLAN_TOO_FEW);
+}
+
+TEST(the_nodes_of_a_machine_need_room_together)
+{
+    struct quo_plan_disk disks[QUO_NODES_MAX] = {};
+
+    set_up_large_machines();
+    for (uint32_t i = 0; i < map.node_count; i++)
+        disks[i] = (struct quo_plan_disk){.room = UINT64_MAX, .held = 32000000};
+    size = (struct quo_plan_size){.copies = {10, 10}};
+    disks[0].room = disks[1].room = 22000000;
+    assert_int_equal(quo_plan_check_disk_space(&map, &size, disks, why, sizeof why), QUO_PLAN_FINE);
+    disks[0].room = disks[1].room = 21000000;
+    assert_int_equal(quo_plan_check_disk_space(&map, &size, disks, why, sizeof why),
+                     QUO_PLAN_NO_ROOM);
+    assert_non_null(strstr(why, "for the 20 partitions"));
 }
 
 static void expect_refusal(enum quo_plan_fault fault, const char *ending)

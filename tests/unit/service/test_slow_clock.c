@@ -85,6 +85,8 @@ TEST(a_clock_that_was_set_counts_again)
     assert_int_equal(quo_service_now_ms(service), w.wall_ms - 1000);
 }
 
+static uint16_t votes[] = {2, 2, 2, 2};
+
 /* Requires that nodes 0 to 2 are ahead by this. */
 static uint64_t zero_of(int64_t first, int64_t second, int64_t third)
 {
@@ -93,7 +95,15 @@ static uint64_t zero_of(int64_t first, int64_t second, int64_t third)
 
     for (uint64_t i = 0; i < 3; i++)
         quo_node_clocks_record_time(&heard, i, w.wall_ms + (uint64_t)ahead_ms[i], w.mono_us);
-    return quo_node_clocks_base_ms_if_we_lag(&heard, 4, w.wall_ms, w.mono_us);
+    return quo_node_clocks_base_ms_if_we_lag(&heard, 4, votes, w.wall_ms, w.mono_us);
+}
+
+TEST(the_nodes_of_one_machine_count_as_one_clock)
+{
+    votes[0] = votes[1] = 1;
+    const uint64_t zero_ms = zero_of(3600000, 3600000, 0);
+    votes[0] = votes[1] = 2;
+    assert_int_equal(zero_ms, 0);
 }
 
 TEST(most_clocks_decide)
@@ -101,7 +111,7 @@ TEST(most_clocks_decide)
     const uint64_t zero_ms = w.wall_ms - w.mono_us / 1000;
     struct quo_node_clocks none = {0};
 
-    assert_int_equal(quo_node_clocks_base_ms_if_we_lag(&none, 3, w.wall_ms, w.mono_us), 0);
+    assert_int_equal(quo_node_clocks_base_ms_if_we_lag(&none, 3, votes, w.wall_ms, w.mono_us), 0);
     assert_int_equal(zero_of(0, 0, 3600000), 0);
     assert_int_equal(zero_of(QUO_SKEW_MAX_MS, QUO_SKEW_MAX_MS, 3600000), 0);
     assert_int_equal(zero_of(3600000, 30000, -30000), zero_ms + 30000);

@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "api/shared/map/io/program_map.h"
+#include "api/shared/map/machines.h"
 #include "quorate/log.h"
 #include "quorate/map_file.h"
 #include "quorate/rpc.h"
@@ -198,17 +199,20 @@ static bool most_nodes_have_map(const struct quo_map_sharing *sharing, const str
     const struct quo_map *map = sharing->options.map;
     /* A plan's maps were agreed on, and are needed most while its new nodes are dead too. */
     bool ignores_silent = (newer->plan.id != 0 || map->plan.id != 0) && !newer->plan.accept_loss;
+    const struct quo_votes votes = quo_map_divide_votes(map);
     uint32_t count = 0, known = 0;
 
     for (uint32_t i = 0; i < map->node_count; i++) {
         const bool counts = counts_toward_majority(&map->nodes[i], newer);
-        known += counts;
+        known += counts ? votes.of[i] : 0;
         ignores_silent &= !counts || !sharing->nodes[i].up || sharing->nodes[i].has >= newer->epoch;
-        count += sharing->nodes[i].has >= newer->epoch &&
-                 quo_map_node(newer, map->nodes[i].replica) >= 0;
+        if (sharing->nodes[i].has >= newer->epoch &&
+            quo_map_node(newer, map->nodes[i].replica) >= 0)
+            count += votes.of[i];
     }
     /* Joining nodes cannot be asked yet, and one of the others may be dead. */
-    return count > QUO_MIN(known, newer->node_count) / 2 || (ignores_silent && count >= 2);
+    return 2 * count > QUO_MIN(known, quo_map_divide_votes(newer).total) ||
+           (ignores_silent && count > QUO_MACHINE_VOTE);
 }
 
 static bool node_has_epoch(const struct quo_map_sharing *sharing, uint64_t replica, uint32_t epoch)
@@ -316,11 +320,16 @@ static void on_map_reply(struct quo_map_sharing *sharing, uint32_t node, uint64_
         fetch_map(sharing, node);
 }
 
+struct confirmation {
+    uint64_t asked_us;
+    uint32_t vote;
+};
+
 static int compare_times_latest_first(const void *a, const void *b)
 {
-    const uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
+    const struct confirmation *first = a, *second = b;
 
-    return (first < second) - (first > second);
+    return (first->asked_us < second->asked_us) - (first->asked_us > second->asked_us);
 }
 
 /* Reports the latest time since which half of the nodes have been asked, and have confirmed our map
@@ -328,24 +337,30 @@ static int compare_times_latest_first(const void *a, const void *b)
 static void report_map_confirmed_current(const struct quo_map_sharing *sharing)
 {
     const struct quo_map *map = sharing->options.map;
-    uint64_t asked_us[QUO_NODES_MAX];
-    uint32_t count = 0, agreeing = 0;
+    struct confirmation confirmations[QUO_NODES_MAX];
+    uint32_t total = 0, count = 0;
 
     if (sharing->options.on_current == NULL)
         return;
+    const struct quo_votes votes = quo_map_divide_votes(map);
     for (uint32_t i = 0; i < map->node_count; i++) {
         const uint32_t has = sharing->nodes[i].has;
 
-        count += map->nodes[i].port != 0;
+        total += map->nodes[i].port != 0 ? votes.of[i] : 0;
         if (sharing->nodes[i].deaf && sharing->nodes[i].up)
-            asked_us[agreeing++] = quo_mono_us(sharing->options.env);
+            confirmations[count++] =
+                (struct confirmation){quo_mono_us(sharing->options.env), votes.of[i]};
         else if (has != 0 && has <= QUO_MAX(own_epoch(sharing), sharing->nodes[i].refused))
-            asked_us[agreeing++] = sharing->nodes[i].asked_us;
+            confirmations[count++] = (struct confirmation){sharing->nodes[i].asked_us, votes.of[i]};
     }
-    if (count == 0 || 2 * agreeing < count)
-        return;
-    qsort(asked_us, agreeing, sizeof *asked_us, compare_times_latest_first);
-    sharing->options.on_current(sharing->options.context, asked_us[(count - 1) / 2]);
+    qsort(confirmations, count, sizeof *confirmations, compare_times_latest_first);
+    for (uint32_t i = 0, agreeing = 0; i < count && total > 0; i++) {
+        agreeing += confirmations[i].vote;
+        if (2 * agreeing >= total) {
+            sharing->options.on_current(sharing->options.context, confirmations[i].asked_us);
+            return;
+        }
+    }
 }
 
 static void on_node_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
