@@ -13,6 +13,8 @@ from cluster import BIN, ROOT, die_with_parent, wait_until
 
 
 class InForeground(unittest.TestCase):
+    gib = 1  # A machine has this much memory, so even many cores bring no second node.
+
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
@@ -38,7 +40,8 @@ class InForeground(unittest.TestCase):
         host = f"127.0.0.{number}"
         return self.start(number, f"run a.secret --address {host} {options}",
                           QUORATE_PROXY_TLS_HOST=host, QUORATE_PROXY_LISTEN_HOST=host,
-                          QUORATE_PROXY_STOP_DELAY="0")
+                          QUORATE_PROXY_STOP_DELAY="0",
+                          QUORATE_NODE_MEMORY_BYTES=str(self.gib << 30))
 
     def await_words(self, number: int, words: str, seconds: int = 30) -> None:
         log = self.folder / f"{number}.log"

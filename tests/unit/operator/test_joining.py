@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The rules of quorate join: when a cluster is founded, and what becomes of an operator's files."""
 import argparse
+import json
 import os
 import pathlib
 import sys
@@ -12,10 +13,11 @@ from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "deploy/command"))
 from quorate_command.cluster.client import Failure
+from quorate_command.cluster.stopping import may_stop
 from quorate_command.commands.joining import register
 from quorate_command.copies.directory.shelf import name_of
-from quorate_command.joining import (actions, admission, backups, cluster_file, hourly,
-                                     own_settings, peers, places, steps)
+from quorate_command.joining import (actions, admission, backups, changes, cluster_file, counting,
+                                     hourly, own_settings, peers, places, steps)
 from quorate_command.joining.cluster_file import ClusterFile, Keys
 from quorate_command.joining.machine import Machine, Notes
 from quorate_command.joining.peers import Peer
@@ -41,8 +43,85 @@ class Founding(unittest.TestCase):
             self.assertRaisesRegex(Failure, "--found", admission._check_founding, late, FILE, False)
 
     def test_machines_may_have_the_same_name(self) -> None:
-        self.assertEqual([node["name"] for node in steps.first_map([A, B])["nodes"]],
+        self.assertEqual([node["name"] for node in changes.first_map([A, B])["nodes"]],
                          ["debian", "debian-bbbb"])
+
+
+def found(zones: str, nodes: int) -> peers.Map:
+    """Returns the first map of the machines a, b and so on. A zone of "-" stands for none."""
+    return changes.first_map([
+        Peer(host, "", True, host * 16, host, zone.strip("-"),
+             further=tuple(f"{host * 15}{number}" for number in range(1, nodes)))
+        for host, zone in zip("abcd", zones)])
+
+
+class SeveralNodes(unittest.TestCase):
+    def count(self, cluster: peers.Map, room: tuple[int, int], asked: int | None = None,
+              **notes: str) -> tuple[int, str]:
+        """With `member`, the machine has that node's data."""
+        home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (home / "IDENTITY").write_text(f"replica {notes.get('member')}\n")
+        machine = Machine(home, os.geteuid(), {"QUORATE_NODE_DATA": str(home)})
+        vars(machine.notes).update(notes)
+        with mock.patch.object(counting, "_measure", return_value=counting.Room(*room)):
+            why = counting.note_count(machine, cluster, asked)
+        return machine.notes.nodes, why
+
+    def test_founders_are_zones_or_have_enough_of_them_or_get_one_node_each(self) -> None:
+        for zones, nodes, wanted in (("---", 1, [None] * 3), ("xyz", 2, list("xxyyzz")),
+                                     ("xxy", 2, list("xxy")), ("x", 2, ["x"]),
+                                     ("--", 2, ["machine-1"] * 2 + ["machine-2"] * 2)):
+            cluster = found(zones, nodes)
+            self.assertEqual([node.get("zone") for node in cluster["nodes"]], wanted)
+            self.assertEqual(cluster["replicas"], len(zones))
+
+    def test_the_number_follows_cores_and_memory_unless_it_is_given(self) -> None:
+        for cluster in dict[str, object](), found("---", 2):
+            for room, asked, count in (((4, 64), None, 4), ((4, 2), None, 2), ((32, 64), None, 8),
+                                       ((1, 1), 3, 3), ((4, 64), 1, 1)):
+                self.assertEqual(self.count(cluster, room, asked), (count, ""))
+
+    def test_machines_and_clusters_keep_their_nodes_until_more_are_asked_for(self) -> None:
+        single, double, room = found("xyz", 1), found("---", 2), (4, 64)
+        self.assertRegex(self.count(single, room, zone="x")[1], "1 of 4 nodes: .* with --nodes")
+        self.assertEqual(self.count(single, room, 4, zone="x"), (4, ""))
+        self.assertEqual(self.count(double, room, member=A.replica), (2, ""))
+        self.assertEqual(self.count(double, room, 3, member=A.replica), (3, ""))
+        self.assertEqual([self.count(double, one, replace="b")[0]
+                          for one in (room, (1, 64), (4, 1))], [2, 2, 1])
+        self.assertRegex(self.count(found("xxy", 1), room, 2, zone="y")[1],
+                         "1 of 2 nodes: with fewer than 3 zones")
+
+    def change(self, cluster: peers.Map, *replicas: str, replace: str = "") -> dict[str, object]:
+        """Returns the next request, with new nodes as their names and zones."""
+        change = changes.next_change(cluster, Notes(name="d", address="d", replace=replace),
+                                     dict.fromkeys(replicas, 0))
+        assert change
+        return dict(json.loads(json.dumps(change.request), object_hook=lambda one: (
+            f"{one['name']} {one.get('zone')}" if "port" in one else one)))
+
+    def test_one_plan_takes_a_machine_in_unless_the_cluster_first_needs_zones(self) -> None:
+        single, double = found("---", 1), found("---", 2)
+        self.assertEqual(self.change(double, "1", "2"), {"add": ["d machine-4", "d_n2 machine-4"]})
+        self.assertEqual(self.change(double, "1", replace="b_n2"),
+                         {"replace": {"b": "d machine-2"}, "remove": ["b_n2"]})
+        self.assertEqual(self.change(double, "1", "2", "3", replace="b"), {
+            "replace": {"b": "d machine-2", "b_n2": "d_n2 machine-2"}, "add": ["d_n3 machine-2"]})
+        self.assertEqual(self.change(double, A.replica, "1234"),
+                         {"replace": {"a_n2": "a-1234_n2 machine-1"}})
+        self.assertEqual(self.change(single, "1", "2", replace="b"), {"replace": {"b": "d None"}})
+        self.assertEqual(self.change(single, A.replica, "2"), {
+            "zones": {"machine-1": ["a"], "machine-2": ["b"], "machine-3": ["c"]}})
+
+    def test_three_machines_make_backups_and_a_machine_stops_as_one(self) -> None:
+        cluster = found("----", 2)
+        with mock.patch.object(peers, "client_for", return_value=mock.Mock(get=lambda _: cluster)):
+            self.assertEqual([backups.is_on_duty(mock.Mock(identity=lambda _, one=one: one * 16),
+                                                 FILE) for one in "abcd"], [True] * 3 + [False])
+        status = {"stop_waits_for": ["a_n2"], "nodes": [
+            {"name": node["name"], "address": f"{node['host']}:{node['port']}",
+             "takes_writes": True} for node in cluster["nodes"]]}
+        self.assertEqual([may_stop(status, [name], []) for name in "ab"], [True, False])
 
 
 class InAContainer(unittest.TestCase):
@@ -85,7 +164,7 @@ class OnAMachine(unittest.TestCase):
         self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.home / "joined").mkdir()
         self.enterContext(mock.patch.multiple(
-            peers, search=lambda *_: peers.Search(steps.first_map([A, B]), None, []),
+            peers, search=lambda *_: peers.Search(changes.first_map([A, B]), None, []),
             look_at=lambda _, asked: [Peer(host) for host, _ in asked]))
 
     def admit(self, address: str = "", replace: str = "") -> str:
@@ -93,7 +172,7 @@ class OnAMachine(unittest.TestCase):
         machine = Machine(self.home, os.geteuid(), {"QUORATE_NODE_DATA": f"{self.home}/node"})
         cluster = admission.admit(machine, FILE, argparse.Namespace(
             address=address, replace=replace, proxy_only=False, via="", trusted="", zone="",
-            keep_copies=False))
+            keep_copies=False, nodes=None))
         machine.accept(FILE)
         machine.write_identity(cluster)
         return machine.notes.replace
@@ -153,14 +232,16 @@ class Rotating(unittest.TestCase):
     def join(self, slow: List[str], *words: str) -> bool:
         """Runs the command on machine a, whose settings have changed. Returns whether it restarts
         at once while the members in `slow` do not keep up."""
-        cluster = steps.first_map([A._replace(name="a"), B._replace(name="b"),
-                                   Peer("c", "", True, "c" * 16, "c")])
+        cluster = changes.first_map([A._replace(name="a"), B._replace(name="b"),
+                                     Peer("c", "", True, "c" * 16, "c")])
         client, services = mock.Mock(), mock.Mock()
         client.again.return_value.get.return_value = {
             "may_stop": False, "stop_waits_for": slow, "why_not_stop": "It is slow.",
             "nodes": [{"name": name, "takes_writes": True} for name in "abc"]}
         services.machine.identity.return_value = services.machine.notes.member = A.replica
-        services.machine.notes.proxy_name = "a"
+        services.machine.replicas.return_value = [A.replica]
+        services.machine.nodes.return_value = [mock.Mock(role="node", identity=lambda _: A.replica)]
+        services.machine.notes.proxy_name, services.machine.why_fewer_nodes = "a", ""
         services.machine.write_settings.return_value = {"node": {}, "proxy": {}}
         services.start.side_effect = services.check_alive.side_effect = InterruptedError
         parser = argparse.ArgumentParser()

@@ -5,7 +5,10 @@ import pathlib
 import re
 import ssl
 
+from quorate_command.cluster.machines import NODES_MAX
 from quorate_command.copies.destination.rclone import read_destination
+
+PARTITIONS_MAX = 65536
 
 
 def _host(text: str) -> str:
@@ -31,6 +34,12 @@ def _zone(text: str) -> str:
     return text
 
 
+def _partitions(text: str) -> int:
+    if text not in (str(1 << bits) for bits in range(PARTITIONS_MAX.bit_length())):
+        raise argparse.ArgumentTypeError(f"use a power of two, up to {PARTITIONS_MAX}")
+    return int(text)
+
+
 def _authorities(path: str) -> str:
     try:
         ssl.create_default_context(cafile=path)
@@ -51,6 +60,9 @@ def register(subparsers) -> None:
     new.add_argument("file", metavar="FILE", help="such as cluster.secret; it must not exist")
     new.add_argument("addresses", metavar="ADDRESS", nargs="+", type=_host,
                      help="the first machines, usually three")
+    new.add_argument("--partitions", type=_partitions, metavar="NUMBER",
+                     help="how many parts the keys are divided into, which never changes: a power "
+                          "of two (default: 1024, which is enough for 150 nodes)")
     origin = new.add_mutually_exclusive_group()
     origin.add_argument("--adopt", type=pathlib.Path, metavar="DIRECTORY",
                         help="for a cluster that was set up by hand: the directory with its "
@@ -70,7 +82,7 @@ def register(subparsers) -> None:
                             help="where rclone copies the hourly backups, or none; the remote's "
                                  "credentials go into the file")
     join = command("join", "set this machine up, and take it into the cluster",
-                   "Sets up and starts this machine's node and proxy. It can be interrupted and "
+                   "Sets up and starts this machine's nodes and proxy. It can be interrupted and "
                    "repeated, and remembers its options. Exit status: 0 if the machine has joined "
                    "or waits for the other first machines, 1 if not.")
     join.add_argument("--wait", action="store_true",
@@ -81,7 +93,7 @@ def register(subparsers) -> None:
                            "it is slow; may be repeated, and is not remembered")
     join.add_argument("--as-service", action="store_true", help=argparse.SUPPRESS)
     foreground = command("run", "join and stay in the foreground, for containers",
-                         "Joins without systemd, runs the node and the proxy until SIGTERM, "
+                         "Joins without systemd, runs the nodes and the proxy until SIGTERM, "
                          "renews their certificates, and makes hourly backups with the options in "
                          "QUORATE_BACKUP_OPTIONS (--keep 14d). It keeps everything in QUORATE_DATA "
                          "(/var/lib/quorate).")
@@ -110,11 +122,14 @@ def _add_machine_options(parser: argparse.ArgumentParser) -> None:
                         help="the cluster file (default: the standard input)")
     role = parser.add_mutually_exclusive_group()
     role.add_argument("--replace", metavar="NODE",
-                      help="take the place of this node; if its machine is silent, you promise "
+                      help="take the place of this node's machine; if that is silent, you promise "
                            "that it has stopped for good")
     role.add_argument("--proxy-only", action="store_true", help="run no storage node here")
+    parser.add_argument("--nodes", type=int, choices=range(1, NODES_MAX + 1), metavar="NUMBER",
+                        help=f"how many storage nodes to run here, up to {NODES_MAX} (default: one "
+                             "for every four cores, if each gets 1 GiB of memory)")
     parser.add_argument("--keep-copies", action="store_true",
-                        help="decline the three copies that a cluster gets with its third node")
+                        help="decline the three copies that a cluster gets with its third machine")
     parser.add_argument("--found", action="store_true",
                         help="begin a new, empty cluster although the file is over a day old")
     parser.add_argument("--zone", type=_zone, help="this machine's zone")

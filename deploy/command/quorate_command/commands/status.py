@@ -9,6 +9,7 @@ from http.client import HTTPException
 from typing import Any, Dict, List
 
 from quorate_command.cluster.client import Client, Failure, Misuse, NoProxy, Refused, printable
+from quorate_command.cluster.machines import is_further
 from quorate_command.cluster.plans import describe_plan
 from quorate_command.cluster.stopping import check_names, may_stop
 from quorate_command.terminal.formats import duration, size, table
@@ -24,8 +25,8 @@ def register(subparsers) -> None:
                     "the cluster is healthy. Then lists problems, nodes and proxies. Exit status: "
                     "0 if it is healthy, 1 if not.")
     parser.add_argument("--may-stop", nargs="?", const="", metavar="NAME",
-                        help="only say whether one node or proxy, or the one with this name, may "
-                             "be stopped now; exit status: 0 if so, 1 if not or if none has "
+                        help="only say whether one machine, or the node or proxy with this name, "
+                             "may be stopped now; exit status: 0 if so, 1 if not or if none has "
                              "that name")
     parser.add_argument("--accept-slow", action="append", default=[], metavar="NAME",
                         help="with --may-stop: rely on this node or proxy although it is slow, at "
@@ -75,7 +76,8 @@ def run(client: Client, args: argparse.Namespace) -> int:
     if args.json:
         print(json.dumps(cluster, indent=2))
     elif args.may_stop is not None and is_fine:
-        print(f"{printable(args.may_stop) or 'One node or proxy'} may be stopped.")
+        what = "machine" if any(map(is_further, cluster.get("nodes", []))) else "node or proxy"
+        print(f"{printable(args.may_stop) or 'One ' + what} may be stopped.")
         if "may_stop" in cluster:
             warn_of_unprotected_namespaces(client)
     elif args.may_stop is not None:

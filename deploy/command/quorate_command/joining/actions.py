@@ -13,12 +13,13 @@ from quorate_command.cluster.client import Failure, Misuse
 from quorate_command.cluster.growing import COPIES
 from quorate_command.cluster.stopping import check_names
 from quorate_command.copies.directory.files import replace_file
-from quorate_command.joining import (backups, certificates, cluster_file, hourly, own_settings,
-                                     peers, steps)
+from quorate_command.joining import (backups, certificates, changes, cluster_file, hourly,
+                                     own_settings, peers, steps)
 from quorate_command.joining.admission import admit, is_founder
 from quorate_command.joining.cluster_file import ROTATION_STEPS, ClusterFile, Keys
 from quorate_command.joining.editing import apply_options, keep_remotes
-from quorate_command.joining.machine import Machine, read_text
+from quorate_command.joining.machine import Machine
+from quorate_command.joining.own_nodes import read_text
 from quorate_command.joining.places import ETC, JOINED
 from quorate_command.joining.runners import Children, Runner, Services, systemctl
 from quorate_command.local.processes import wait_until
@@ -61,9 +62,11 @@ def new(args: argparse.Namespace) -> int:
         raise Misuse("name the file first, as in: quorate new cluster.secret ADDRESS...")
     if len(set(args.addresses)) < len(args.addresses):
         raise Misuse("an address is named twice")
-    if len(args.addresses) > steps.NODES_MAX:
-        raise Misuse(f"a cluster can have {steps.NODES_MAX} nodes, and you have named "
+    if len(args.addresses) > changes.NODES_MAX:
+        raise Misuse(f"a cluster can have {changes.NODES_MAX} nodes, and you have named "
                      f"{len(args.addresses)}")
+    if args.adopt and args.partitions:
+        raise Misuse("a cluster's partitions never change, so leave out --partitions")
     if os.path.lexists(args.file):
         raise Failure(f"{args.file} exists, and may be the key to a cluster: choose another name")
     lost = cluster_file.read(args.lost) if args.lost else None
@@ -71,6 +74,7 @@ def new(args: argparse.Namespace) -> int:
         lost.successor(args.addresses) if lost else ClusterFile(
             secrets.token_hex(8), 0, True, args.addresses, [], secrets.token_hex(32),
             [Keys.make()]), args)
+    file = file._replace(partitions=args.partitions or file.partitions)
     if lost:
         file = keep_remotes(file, lost)
     authority = _save(pathlib.Path(args.file), _adopted(file, args.adopt) if args.adopt else file)
@@ -102,6 +106,16 @@ def edit(args: argparse.Namespace) -> int:
     return 0
 
 
+def _announce(machine: Machine, cluster: peers.Map) -> None:
+    """The operator may have to open a firewall, so this comes before anything is changed."""
+    name = machine.notes.name
+    if machine.why_fewer_nodes:
+        print(f"{name}: {machine.why_fewer_nodes}", file=sys.stderr, flush=True)
+    if not machine.notes.started or set(machine.replicas()) - set(machine.notes.member.split()):
+        print(f"{name}: needs {peers.describe_ports(machine.ports(cluster))} open to the other "
+              "machines", file=sys.stderr, flush=True)
+
+
 def _prepare(runner: Runner, file: ClusterFile) -> steps.Joining:
     runner.machine.accept(file)
     steps.renew(runner, file)
@@ -113,6 +127,8 @@ def _complete(runner: Runner, file: ClusterFile, args: argparse.Namespace,
     if not cluster:
         _prepare(runner, file).await_map()
         cluster = admit(runner.machine, file, args)
+        if runner.machine.why_fewer_nodes:  # The founders' zones were not known before.
+            _announce(runner.machine, cluster)
     _prepare(runner, file).finish(cluster, args.accept_slow)
 
 
@@ -136,8 +152,8 @@ def _leave_to_waiter(machine: Machine, file: ClusterFile, joining: steps.Joining
     if (not why or machine.map()) and wait_until(has_waiter_ended, FOUNDING_SECONDS):
         joining.say("joined")
     else:
-        joining.say(f"{why or 'waiting for the cluster'}. It goes on by itself, if ports "
-                    f"{peers.NODE_PORT} and {peers.HTTPS_PORT} are open: see journalctl -u "
+        joining.say(f"{why or 'waiting for the cluster'}. It goes on by itself, if "
+                    f"{peers.describe_ports(machine.ports({}))} are open: see journalctl -u "
                     "quorate-join")
 
 
@@ -154,6 +170,7 @@ def join(args: argparse.Namespace) -> int:
         systemctl("stop", WAITER)
         cluster = admit(machine, file, args)  # The service may have got further meanwhile.
     lock = machine.lock()
+    _announce(machine, cluster)
     if not cluster and not args.wait:
         joining = _prepare(services, file)
         if steps.why_not_found(joining.founders()):
@@ -181,6 +198,7 @@ def run(args: argparse.Namespace) -> int:
     cluster = admit(children.machine, file, args)
     children.check_installed()
     children.machine.lock()
+    _announce(children.machine, cluster)
     jobs = hourly.Hourly(children.machine, file)
     try:
         _complete(children, file, args, cluster)

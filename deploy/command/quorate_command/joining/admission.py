@@ -4,11 +4,14 @@ import re
 import socket
 import urllib.parse
 from pathlib import Path
+from typing import Optional
 
-from quorate_command.cluster.client import Failure, Refused
-from quorate_command.joining import certificates, own_settings, peers
+from quorate_command.cluster import machines
+from quorate_command.cluster.client import Failure, Misuse, Refused
+from quorate_command.joining import certificates, counting, own_settings, peers
 from quorate_command.joining.cluster_file import ClusterFile, outdated
-from quorate_command.joining.machine import NO_ACCESS_FILE, Machine, Notes, read_text
+from quorate_command.joining.machine import NO_ACCESS_FILE, Machine, Notes
+from quorate_command.joining.own_nodes import read_text
 from quorate_command.joining.places import ETC
 
 NAME_MAX = 58  # This leaves room for a suffix.
@@ -34,6 +37,7 @@ def admit(machine: Machine, file: ClusterFile, args: argparse.Namespace) -> peer
         _check_waiting(machine, file, found, bool(kept), args.wait)
         if is_founder(machine, file):
             _check_founding(machine, file, args.found)
+        _note_count(machine, {}, args.nodes)
         return {}
     machine.notes.may_found = False
     if kept != file:
@@ -44,13 +48,27 @@ def admit(machine: Machine, file: ClusterFile, args: argparse.Namespace) -> peer
         _check_node(machine, cluster, args.replace)
         if not args.replace:
             _check_address_is_free(machine, file, cluster)
+    _note_count(machine, cluster, args.nodes)
+    if not machine.notes.proxy_only:
+        _check_data(machine, cluster)
     return cluster
 
 
+def _note_count(machine: Machine, cluster: peers.Map, asked: Optional[int]) -> None:
+    if not machine.notes.proxy_only:
+        machine.why_fewer_nodes = counting.note_count(machine, cluster, asked)
+    elif asked:
+        raise Misuse("this machine runs only a proxy, so leave out --nodes")
+
+
 def _check_files(machine: Machine, file: ClusterFile, args: argparse.Namespace) -> None:
-    if machine.has_data() and not machine.identity("cluster"):
-        raise Failure(f"{machine.data} is not empty, but has no valid file IDENTITY\n  What to do: "
-                      "put that file back, as deploy/docs/trouble.md says, or empty the directory.")
+    for node in machine.possible_nodes:
+        if node.has_data() and not node.identity("cluster"):
+            raise Failure(f"{node.data} is not empty, but has no valid file IDENTITY\n  What to "
+                          "do: put that file back, as deploy/docs/trouble.md says, or empty the "
+                          "directory.")
+        if node.number > 1 and node.data.is_symlink():  # Root must not write where it points.
+            raise Failure(f"{node.data} is a link\n  What to do: move the data there instead.")
     if args.replace or args.proxy_only:
         machine.notes.mount = ""
     if machine.map() and machine.lacks_disk():
@@ -63,9 +81,10 @@ def _check_files(machine: Machine, file: ClusterFile, args: argparse.Namespace) 
     if machine.map() and machine.map().get("cluster") != machine.cluster_id():
         raise Failure(f"{machine.data} and {machine.map_path} belong to different clusters\n"
                       "  What to do: check that the right disk is mounted.")
-    if any(ETC.glob("node-*.conf")):
-        raise Failure(f"{ETC} has the settings of several nodes, and join looks after only one\n"
-                      "  What to do: set this machine up as deploy/docs/by-hand.md says.")
+    if {path.stem for path in ETC.glob("node-*.conf")} - {
+            node.role for node in machine.possible_nodes}:
+        raise Failure(f"{ETC} has the settings of further nodes that were set up by hand\n"
+                      "  What to do: remove those nodes and their files, and use --nodes instead.")
     if machine.setting("proxy", "tls.certificate") and \
             machine.setting("proxy", "listen.plain").lower() == "false":
         raise Failure("with your own tls.certificate, join reaches this machine's proxy by plain "
@@ -107,7 +126,7 @@ def _host_name() -> str:
 def _note_options(machine: Machine, file: ClusterFile, args: argparse.Namespace,
                   cluster: peers.Map) -> None:
     notes, nodes = machine.notes, cluster.get("nodes", [])
-    own = next((node for node in nodes if node["replica"] == machine.identity("replica")), None)
+    own = _find_own_node(machine, cluster)
     if own and args.zone and args.zone != own.get("zone") and args.zone != notes.zone:
         raise Failure(f"{own['name']} has joined already: quorate zones changes its zone")
     if args.address and args.address != notes.address:
@@ -181,18 +200,33 @@ def _check_address_is_free(machine: Machine, file: ClusterFile, cluster: peers.M
                           "its data, stop it first.")
 
 
+def _check_data(machine: Machine, cluster: peers.Map) -> None:
+    notes, known = machine.notes, {node["replica"] for node in cluster["nodes"]}
+    for node in machine.nodes():
+        replica = node.identity("replica")
+        if replica not in known and node.has_data() and \
+                (replica in notes.member.split() or replica not in notes.newcomer.split()):
+            raise Failure(f"the node in {node.data} was removed from the cluster, or never added\n"
+                          "  What to do: check that the right disk is mounted. To join as a new "
+                          "node, stop it and empty that directory.")
+
+
+def _find_own_node(machine: Machine, cluster: peers.Map) -> Optional[machines.Node]:
+    known = {node["replica"]: node for node in cluster.get("nodes", [])}
+    replicas = (node.identity("replica") for node in machine.possible_nodes)
+    return next((known[replica] for replica in replicas if replica in known), None)
+
+
 def _check_node(machine: Machine, cluster: peers.Map, replace: str) -> None:
-    """Notes which node this one replaces: the one that was named, or the one at its address."""
-    notes, replica, nodes = machine.notes, machine.identity("replica"), cluster["nodes"]
-    if any(node["replica"] == replica for node in nodes):
-        if notes.member == replica and any(node["name"] == replace and node["replica"] != replica
-                                           for node in nodes):
+    """Notes which machine this one replaces: the one that was named, or the one at its address."""
+    notes, nodes = machine.notes, cluster["nodes"]
+    if own := _find_own_node(machine, cluster):
+        if own["replica"] in notes.member.split() and \
+                any(node["name"] == replace for node in nodes) and \
+                replace not in machines.with_neighbours(nodes, [own["name"]]):
             raise Failure(f"this machine's node is in the cluster, so it cannot replace {replace}")
         return
-    if machine.has_data() and (replica == notes.member or replica != notes.newcomer):
-        raise Failure(f"the node in {machine.data} was removed from the cluster, or never added\n"
-                      "  What to do: check that the right disk is mounted. To join as a new node, "
-                      "stop it and empty that directory.")
+    _check_data(machine, cluster)
     hosts = {node["name"]: node["host"] for node in nodes}
     if replace and replace not in hosts:
         raise Failure(f"the cluster has no node {replace}; it has {', '.join(hosts)}")
@@ -201,7 +235,7 @@ def _check_node(machine: Machine, cluster: peers.Map, replace: str) -> None:
          if node["host"] == notes.address and not node.get("leaving")), "")
     notes.replaced_host = hosts.get(notes.replace, "")
     zones = sorted({node["zone"] for node in nodes if node.get("zone")})
-    if zones and not notes.zone and not notes.replace:
+    if not (counting.are_machine_zones(set(zones)) or notes.zone or notes.replace):
         raise Failure(f"the cluster has the zones {', '.join(zones)}: give this machine's --zone")
     if notes.zone and not zones:
         raise Failure("the cluster has no zones: leave out --zone, or first run quorate zones")

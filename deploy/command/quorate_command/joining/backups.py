@@ -1,5 +1,5 @@
-"""Sets up a machine's hourly backup. The machines of the map's first three nodes make one each, so
-the duty passes on as machines come and go."""
+"""Sets up a machine's hourly backup. The map's first three machines make one each, so the duty
+passes on as machines come and go."""
 import contextlib
 import os
 import pathlib
@@ -8,13 +8,15 @@ import re
 from http.client import HTTPException
 from typing import Dict
 
+from quorate_command.cluster import machines
 from quorate_command.cluster.client import Failure
 from quorate_command.copies.backup.reporting import send_report
 from quorate_command.copies.destination.rclone import CONFIG, Remote
 from quorate_command.copies.directory.files import replace_file
 from quorate_command.joining import peers
 from quorate_command.joining.cluster_file import ClusterFile
-from quorate_command.joining.machine import Machine, read_text
+from quorate_command.joining.machine import Machine
+from quorate_command.joining.own_nodes import read_text
 from quorate_command.joining.runners import Runner, Services, systemctl
 from quorate_command.terminal.progress import warn
 
@@ -44,8 +46,8 @@ def _write_job(machine: Machine, file: ClusterFile, takes_duty: bool = False) ->
 
 def is_on_duty(machine: Machine, file: ClusterFile) -> bool:
     nodes = peers.client_for(file, machine.url()).get(peers.MAP)["nodes"]
-    staying = [one["replica"] for one in nodes if not one.get("leaving")]
-    return machine.identity("replica") in staying[:MACHINES]
+    return any(node["replica"] == machine.identity("replica")
+               for one in machines.staying(nodes)[:MACHINES] for node in one)
 
 
 def _announce(machine: Machine, file: ClusterFile) -> None:

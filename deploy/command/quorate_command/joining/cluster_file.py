@@ -18,6 +18,7 @@ from quorate_command.joining.certificates import Authority, make_authority
 TITLE = "Quorate cluster file, format 1. Keep it secret."
 # Only a file that uses one of the later members gets this, so that others work with any release.
 LATER_TITLE = TITLE.replace("format 1", "format 2")
+PARTITIONS_TITLE = TITLE.replace("format 1", "format 3")
 BYTES_MAX = 1 << 18
 ROTATION_STEPS = 3
 
@@ -46,6 +47,7 @@ class ClusterFile(NamedTuple):
     edits: int = 0  # Each quorate edit raises it.
     backup_to: str = ""  # This is "none" once the destination has been taken out.
     remotes: str = ""  # This is rclone's configuration for the destination.
+    partitions: int = 0  # The founders' map gets so many; 0 leaves that to the map's default.
 
     def has_destination(self) -> bool:
         return self.backup_to not in ("", "none")
@@ -60,7 +62,8 @@ class ClusterFile(NamedTuple):
     def text(self) -> str:
         members = {name: value for name, value in self._asdict().items()
                    if value or name not in self._field_defaults}
-        title = LATER_TITLE if members.keys() & self._field_defaults else TITLE
+        title = PARTITIONS_TITLE if self.partitions else \
+            LATER_TITLE if members.keys() & self._field_defaults else TITLE
         body = json.dumps(members).encode()
         encoded = base64.b64encode(hashlib.sha256(body).digest() + body).decode()
         return "\n".join([title, *textwrap.wrap(encoded, 76), ""])
@@ -103,11 +106,13 @@ def read(path: str) -> ClusterFile:
     """Reads a file, or the standard input for "-". No message quotes from it."""
     if path == "-" and sys.stdin.isatty():
         raise Misuse("name the file that quorate new made, or send it to the standard input")
-    if path.startswith((TITLE, LATER_TITLE)):
+    if path.startswith((TITLE, LATER_TITLE, PARTITIONS_TITLE)):
         raise Misuse("give the name of the cluster file, and not its contents")
     where = "the standard input" if path == "-" else path
     with open(0 if path == "-" else path, "rb", closefd=path != "-") as file:
-        text = file.read(BYTES_MAX).replace(LATER_TITLE.encode(), TITLE.encode())
+        text = file.read(BYTES_MAX)
+    for later in LATER_TITLE, PARTITIONS_TITLE:
+        text = text.replace(later.encode(), TITLE.encode())
     _, title, encoded = text.partition(TITLE.encode())
     if not title:
         raise Failure(f"{where} is not a cluster file that this release can read\n"

@@ -3,16 +3,16 @@ import dataclasses
 import json
 import os
 import pathlib
-import re
 import secrets
 import subprocess
 from typing import Dict, List, Mapping, Optional
 
 from quorate_command.cluster.client import Failure
-from quorate_command.copies.directory.files import (is_claimed, lock_folder, make_folder, names_in,
+from quorate_command.copies.directory.files import (is_claimed, lock_folder, make_folder,
                                                     replace_file)
 from quorate_command.joining import certificates, cluster_file, own_settings, peers
 from quorate_command.joining.cluster_file import ClusterFile
+from quorate_command.joining.own_nodes import OwnNode, possible_nodes, program_of, read_text
 from quorate_command.joining.places import DATA, ETC, JOINED
 from quorate_command.local.folder import HOME, IN_SOURCES, PROGRAMS
 from quorate_command.local.processes import wait_until
@@ -31,6 +31,8 @@ class Notes:
     address: str = ""
     zone: str = ""
     proxy_only: bool = False
+    nodes: int = 1
+    asked_nodes: int = 0  # This came from --nodes.
     via: str = ""
     trusted: str = ""  # These are further authorities for HTTPS.
     replace: str = ""
@@ -38,9 +40,10 @@ class Notes:
     is_adopted: bool = False
     may_found: bool = False  # It began to wait while the file was new, or with --found.
     declines_copies: bool = False  # The cluster has yet to be told of --keep-copies.
-    brings_copies: bool = False  # Its node is the third, and the cluster has yet to grow.
-    newcomer: str = ""  # This replica id was the last to get an empty store here.
-    member: str = ""  # This replica id has been in the map, so it is never added again.
+    brings_copies: bool = False  # It is the third machine, and the cluster has yet to grow.
+    # These two list replica ids, with spaces between them.
+    newcomer: str = ""  # They were the last to get empty stores here.
+    member: str = ""  # They have been in the map, so they are never added again.
     mount: str = ""  # The node's data was last seen below this mount point.
     started: str = ""  # This is a digest of the settings that the programs run with.
     proxy_name: str = ""  # The proxy was started with this name from the map.
@@ -53,16 +56,8 @@ def new_id() -> str:
     return f"{secrets.randbelow(2 ** 64 - 1) + 1:016x}"
 
 
-def read_text(path: pathlib.Path) -> str:
-    """Returns "" for a file that is not there."""
-    try:
-        return path.read_bytes().decode(errors="surrogateescape")
-    except FileNotFoundError:
-        return ""
-
-
 def variable_of(role: str, setting: str) -> str:
-    return f"QUORATE_{role}_{setting}".upper().replace(".", "_")
+    return f"QUORATE_{program_of(role)}_{setting}".upper().replace(".", "_")
 
 
 class Machine:
@@ -71,19 +66,24 @@ class Machine:
         self.folder, self.map_path = home / JOINED, home / "map.json"
         self._user, self._environment = user, environment
         self.data = pathlib.Path(self.setting("node", "data") or DATA)
+        self.possible_nodes = possible_nodes(self.data)
         access = self.setting("proxy", "access")
         self.access_path = pathlib.Path(
             home / "access.conf" if access in NO_ACCESS_FILE else access)
         self.notes = Notes()
         self.has_changed = False
+        self.why_fewer_nodes = ""
 
     def setting(self, role: str, name: str) -> str:
         """Returns what the operator has set, or ""."""
-        in_file = own_settings.parse(read_text(ETC / f"{role}.conf")).get(name, "")
+        in_file = own_settings.parse(read_text(ETC / f"{program_of(role)}.conf")).get(name, "")
         return self._environment.get(variable_of(role, name)) or in_file
 
+    def nodes(self) -> list[OwnNode]:
+        return [] if self.notes.proxy_only else self.possible_nodes[:self.notes.nodes]
+
     def roles(self) -> List[str]:
-        return ["proxy"] if self.notes.proxy_only else ["node", "proxy"]
+        return [*(node.role for node in self.nodes()), "proxy"]
 
     def load(self) -> Optional[ClusterFile]:
         """Reads the notes, and returns the cluster file that the machine has, if any."""
@@ -103,17 +103,26 @@ class Machine:
             raise Failure(f"{path} is damaged: {error}\n  What to do: correct it.") from None
 
     def identity(self, part: str) -> str:
-        """Returns the id of the "cluster" or the "replica" from the data directory, or ""."""
-        text = read_text(self.data / "IDENTITY") or read_text(self.data / "JOINING")
-        found = re.search(rf"(?m)^{part} ([0-9a-f]{{16}})$", text)
-        return found[1] if found else ""
+        """Returns the id of the "cluster" or the "replica" that the first node has, or ""."""
+        return self.possible_nodes[0].identity(part)
+
+    def replicas(self) -> list[str]:
+        return [node.identity("replica") for node in self.nodes()]
 
     def has_data(self) -> bool:
-        return self.data.exists() and \
-            bool(set(names_in(self.data)) - {"JOINING", "JOINING.part", "IDENTITY.part"})
+        return any(node.has_data() for node in self.possible_nodes)
 
     def cluster_id(self) -> str:
-        return self.identity("cluster") or self.map().get("cluster", "")
+        ids = (node.identity("cluster") for node in self.possible_nodes)
+        return next(filter(None, ids), "") or self.map().get("cluster", "")
+
+    def ports(self, cluster: peers.Map) -> list[int]:
+        """Returns the port of each node. Further nodes count on from the first one's."""
+        listed = {node["replica"]: node["port"] for node in cluster.get("nodes", [])}
+        first = int(self.setting("node", "listen.port") or 0) or \
+            listed.get(self.identity("replica"), peers.NODE_PORT)
+        return [listed.get(replica, first + at) if at else first
+                for at, replica in enumerate(self.replicas())]
 
     def hosts_to_ask(self, file: ClusterFile) -> List[str]:
         return [*filter(None, [self.notes.via]), *file.addresses,
@@ -178,19 +187,24 @@ class Machine:
                 if keys not in file.keys for name in own_settings.RIGHTS]
         self.save_notes()
         self._write(path, file.text())
-        if not self.notes.proxy_only and not self.identity("replica"):
-            make_folder(self.data)
-            os.chown(self.data, self._user, -1)
-            self._write(self.data / "JOINING", f"replica {new_id()}\n")
+        for node in self.nodes():
+            if not node.identity("replica"):
+                make_folder(node.data)
+                os.chown(node.data, self._user, -1, follow_symlinks=node.number == 1)
+                self._write(node.data / "JOINING", f"replica {new_id()}\n")
 
     def write_identity(self, cluster: peers.Map) -> None:
-        if not self.notes.proxy_only and not self.identity("cluster"):
-            self.notes.newcomer = self.identity("replica")
+        if empty := [node for node in self.nodes() if not node.identity("cluster")]:
+            self.notes.newcomer = " ".join(
+                node.identity("replica") for node in self.possible_nodes
+                if node in empty or node.identity("replica") in self.notes.newcomer.split())
             self.save_notes()
-            self._write(self.data / "IDENTITY", subprocess.check_output(
-                [str(REMAKE_IDENTITY), cluster["cluster"], self.identity("replica")], text=True),
+        for node in empty:
+            self._write(node.data / "IDENTITY", subprocess.check_output(
+                [str(REMAKE_IDENTITY), cluster["cluster"], node.identity("replica")], text=True),
                 owner=self._user)
-        (self.data / "JOINING").unlink(missing_ok=True)
+        for node in self.possible_nodes:
+            (node.data / "JOINING").unlink(missing_ok=True)
 
     def write_credentials(self, file: ClusterFile) -> None:
         """Writes all that SIGHUP reloads. A stamp promises that the file's authorities are
@@ -198,8 +212,11 @@ class Machine:
         for purpose in "links", "https":
             self._write(self.folder / f"{purpose}-authority.pem", file.authorities(purpose), 0o644)
         own = [self.notes.address, "localhost", *LOOPBACK.values()]
-        if replica := self.identity("replica"):
-            self._write_certificate(file, "node", "links", [replica, *own])
+        further = [replica + peers.FURTHER for replica in self.replicas()[1:] if replica]
+        for node in self.nodes():
+            if replica := node.identity("replica"):
+                self._write_certificate(file, node.role, "links",
+                                        [replica, *own, *further * (node.number == 1)])
         for name in "proxy", "metrics":
             self._write_certificate(file, name, "links", [name])
         host = self._https_host()
@@ -226,15 +243,25 @@ class Machine:
     def credentials(self) -> str:
         return "".join(map(read_text, [self.access_path, *sorted(self.folder.glob("*.pem"))]))
 
+    def _settings_of_shared_machine(self, node: OwnNode, port: int) -> Dict[str, object]:
+        """All nodes read the same file, so these override whatever would make them collide."""
+        settings: Dict[str, object] = {"shared_by": self.notes.nodes}
+        if node.number > 1:
+            settings.update({"data": node.data, "listen.port": port})
+            if admin_port := int(self.setting("node", "admin.port") or 0):
+                settings["admin.port"] = admin_port + node.number - 1
+        return settings
+
     def _settings_of(self, role: str, file: ClusterFile, cluster: peers.Map) -> Dict[str, object]:
         own, host = self.folder / f"{role}.pem", peers.listening_address(self.notes.address)
         fixed: Dict[str, object] = {
             "map": self.map_path, "cluster.tls": "only", "cluster.certificate": own,
             "cluster.key": own, "cluster.authority": self.folder / "links-authority.pem"}
-        if role == "node":
-            port = next((node["port"] for node in cluster["nodes"]
-                         if node["replica"] == self.identity("replica")), peers.NODE_PORT)
+        if node := next((node for node in self.nodes() if node.role == role), None):
+            port = self.ports(cluster)[node.number - 1]
             defaults = {"listen.host": host, "listen.port": port}
+            if self.notes.nodes > 1:
+                fixed.update(self._settings_of_shared_machine(node, port))
         else:
             fixed["access"] = self.access_path
             if self.setting(role, "session_key") != file.session_key:

@@ -1,5 +1,6 @@
 """Finds this machine's address, and asks the other machines who they are and for the map."""
 import contextlib
+import re
 import select
 import socket
 import ssl
@@ -18,6 +19,8 @@ SECONDS = 5
 THREADS = 32
 # A machine without a map offers this protocol on the node's port. A node offers none.
 WAITING = "quorate-waiting"
+# A first node's certificate names the machine's further nodes: their replica ids, with this ending.
+FURTHER = ".further"
 MAP = "/v1/cluster/map"
 Map = Dict[str, Any]
 
@@ -32,6 +35,7 @@ class Peer(NamedTuple):
     name: str = ""
     zone: str = ""
     stamp: str = ""
+    further: tuple[str, ...] = ()
 
     def revision(self) -> int:
         number = self.stamp.partition("-")[0]
@@ -102,7 +106,9 @@ def look_at(file: ClusterFile, places: List[Tuple[str, int]]) -> List[Peer]:
         subject = dict(part[0] for part in shown["subject"])
         return Peer(place[0], "", is_waiting, shown["subjectAltName"][0][1],
                     subject.get("commonName", ""), subject.get("localityName", ""),
-                    subject.get("organizationalUnitName", ""))
+                    subject.get("organizationalUnitName", ""),
+                    tuple(name.removesuffix(FURTHER) for _, name in shown["subjectAltName"]
+                          if re.fullmatch(f"[0-9a-f]{{16}}{re.escape(FURTHER)}", name)))
 
     with ThreadPoolExecutor(THREADS) as pool:
         return list(pool.map(look, places))
@@ -150,9 +156,13 @@ def client_for(file: ClusterFile, host: str, trusted: str = "") -> Client:
                   ssl.create_default_context(cadata=file.authorities("https") + trusted))
 
 
-def check_reached(file: ClusterFile, hosts: List[str], trusted: str, name: str,
+def describe_ports(of_nodes: list[int]) -> str:
+    return f"ports {', '.join(map(str, [*of_nodes, PROXY_PORT]))} and {HTTPS_PORT}"
+
+
+def check_reached(file: ClusterFile, hosts: List[str], trusted: str, new: list[dict[str, Any]],
                   change: Map) -> None:
-    """Has other machines' proxies draft a plan, for which each connects to the new node `name`. A
+    """Has other machines' proxies draft a plan, for which each connects to the `new` nodes. A
     machine cannot see its own firewall. Raises Refused if one of them fails to connect."""
     def ask(host: str) -> None:
         client = client_for(file, host, trusted)
@@ -161,11 +171,11 @@ def check_reached(file: ClusterFile, hosts: List[str], trusted: str, name: str,
                 client.send("POST", PLANS, change)
         except (Failure, OSError, HTTPException) as failure:
             if isinstance(failure, Refused) and failure.kind == "node-unreachable" and \
-                    failure.problem["detail"].startswith(f"{name} at "):
+                    failure.problem["detail"].partition(" at ")[0] in [one["name"] for one in new]:
                 raise Refused(client.url, failure.status, {
                     **failure.problem, "title": f"{host} cannot reach this machine",
-                    "do": f"Open ports {NODE_PORT}, {PROXY_PORT} and {HTTPS_PORT} in its firewall, "
-                          "or give the right --address."}) from None
+                    "do": f"Open {describe_ports([one['port'] for one in new])} in its "
+                          "firewall, or give the right --address."}) from None
 
     with ThreadPoolExecutor(THREADS) as pool:
         list(pool.map(ask, list(dict.fromkeys(hosts))[:THREADS]))

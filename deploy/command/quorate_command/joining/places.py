@@ -13,6 +13,10 @@ DATA = "/var/lib/quorate"
 JOINED = "joined"
 
 
+def programs() -> pathlib.Path:
+    return pathlib.Path(os.environ.get("QUORATE_BIN") or PROGRAMS)
+
+
 def volume() -> pathlib.Path:
     """Returns the directory in which quorate run keeps everything."""
     return pathlib.Path(os.environ.get("QUORATE_DATA") or DATA).absolute()

@@ -1,4 +1,4 @@
-"""Runs a machine's node and proxy: as services of systemd, or as children in a container."""
+"""Runs a machine's nodes and proxy: as services of systemd, or as children in a container."""
 import os
 import pathlib
 import pwd
@@ -8,9 +8,20 @@ import sys
 from typing import Dict, Union
 
 from quorate_command.cluster.client import Failure
+from quorate_command.copies.directory.files import replace_file
 from quorate_command.joining.machine import Machine
-from quorate_command.joining.places import ETC, volume
-from quorate_command.local.folder import PROGRAMS
+from quorate_command.joining.own_nodes import OwnNode, program_of
+from quorate_command.joining.places import ETC, programs, volume
+
+UNITS = pathlib.Path("/etc/systemd/system")
+FURTHER_UNIT = """# quorate join rewrites this file.
+[Unit]
+RequiresMountsFor="{data}"
+Before=quorate-renew.service
+[Service]
+StateDirectory=
+ReadWritePaths="{data}"
+"""
 
 
 def systemctl(*words: str) -> str:
@@ -21,8 +32,28 @@ def systemctl(*words: str) -> str:
     return run.stdout.strip()
 
 
-def _property(service: str, name: str) -> str:
-    return systemctl("show", "--value", "--property", name, f"quorate-{service}.service")
+def _service(role: str) -> str:
+    """Further nodes are instances of a template, such as quorate-node@n2."""
+    return f"quorate-{role.replace('-', '@')}"
+
+
+def _property(role: str, name: str) -> str:
+    return systemctl("show", "--value", "--property", name, f"{_service(role)}.service")
+
+
+def _set_up_further_service(node: OwnNode, is_wanted: bool) -> None:
+    """The template expects a settings file and a data directory for each instance."""
+    settings = ETC / f"{node.role}.conf"
+    unit = UNITS / f"{_service(node.role)}.service.d/joined.conf"
+    if is_wanted:
+        unit.parent.mkdir(exist_ok=True)
+        replace_file(unit, FURTHER_UNIT.format(data=str(node.data).replace("%", "%%")), 0o644)
+        if not os.path.lexists(settings):
+            settings.symlink_to("node.conf")
+    elif unit.exists():
+        systemctl("disable", "--now", _service(node.role))
+        settings.unlink(missing_ok=True)
+        unit.unlink()
 
 
 class Services:
@@ -44,19 +75,20 @@ class Services:
         """The services of earlier releases would ignore the settings, and start unprotected."""
         for role in self.machine.roles():
             if f"{self.machine.folder}/{role}.env" not in _property(role, "EnvironmentFiles"):
-                raise Failure(f"the service quorate-{role} is missing, or of an earlier release\n"
-                              "  What to do: install the same release as that of this command.")
+                raise Failure(f"the service {_service(role)} is missing, or of an earlier "
+                              "release\n  What to do: install the same release as that of this "
+                              "command.")
 
     def is_running(self, role: str) -> bool:
         return _property(role, "ActiveState") in ("active", "reloading")
 
     def start(self, role: str, _: Dict[str, str]) -> None:
-        systemctl("restart", f"quorate-{role}")
+        systemctl("restart", _service(role))
 
     def reload(self, role: str) -> None:
         """A mistake in any of the service's files fails the reload, and must not hold up new
         certificates. Only a signal that cannot be sent is a failure."""
-        service = f"quorate-{role}"
+        service = _service(role)
         try:
             systemctl("reload", service)
         except Failure:
@@ -69,7 +101,10 @@ class Services:
         """systemd restarts a service that fails."""
 
     def enable(self) -> None:
-        systemctl("enable", *(f"quorate-{role}" for role in self.machine.roles()))
+        """Enabling also makes systemd read the services' files again."""
+        for node in self.machine.possible_nodes[1:]:
+            _set_up_further_service(node, node in self.machine.nodes())
+        systemctl("enable", *map(_service, self.machine.roles()))
         if self.machine.notes.proxy_only and _property("node", "LoadState") == "loaded":
             systemctl("disable", "--now", "quorate-node")
         systemctl("enable", "--now", "quorate-renew.timer")
@@ -80,7 +115,7 @@ class Children:
     outlasts_refusals = True
 
     def __init__(self) -> None:
-        self._programs = pathlib.Path(os.environ.get("QUORATE_BIN") or PROGRAMS)
+        self._programs = programs()
         self._environment = {"QUORATE_NODE_DATA": str(volume() / "node"),
                              "QUORATE_PROXY_STATE": str(volume()), **os.environ}
         self._children: Dict[str, subprocess.Popen] = {}
@@ -90,7 +125,7 @@ class Children:
         if (volume() / "IDENTITY").exists() or (volume() / "store").exists():
             raise Failure(f"{volume()} has the data of a node that was set up by hand\n"
                           "  What to do: run it with quorate-node, or use another volume.")
-        for role in self.machine.roles():
+        for role in map(program_of, self.machine.roles()):
             if not os.access(self._programs / f"quorate-{role}", os.X_OK):
                 raise Failure(f"there is no program quorate-{role} in {self._programs}: install "
                               "it, or set QUORATE_BIN to the directory that has it")
@@ -101,9 +136,9 @@ class Children:
     def start(self, role: str, variables: Dict[str, str]) -> None:
         if role in self._children:
             self._stop(role)
-        settings = ETC / f"{role}.conf"
+        settings = ETC / f"{program_of(role)}.conf"
         self._children[role] = subprocess.Popen(
-            [f"{self._programs}/quorate-{role}", "--config",
+            [f"{self._programs}/quorate-{program_of(role)}", "--config",
              str(settings) if settings.exists() else os.devnull],
             env={**self._environment, **variables}, stdin=subprocess.DEVNULL)
 
@@ -113,7 +148,7 @@ class Children:
     def check_alive(self) -> None:
         for role, child in self._children.items():
             if child.poll() is not None:
-                raise Failure(f"quorate-{role} has ended with status {child.returncode}")
+                raise Failure(f"{_service(role)} has ended with status {child.returncode}")
 
     def enable(self) -> None:
         """Whatever runs the container also starts it again."""

@@ -8,12 +8,15 @@ import time
 from http.client import HTTPException
 from typing import Any, Callable, Dict, List
 
+from quorate_command.cluster import machines
 from quorate_command.cluster.client import Failure, Refused, until_refused
 from quorate_command.cluster.growing import COPIES, decline, grow_unless_declined
 from quorate_command.cluster.plans import PLANS, advice_on_copies, begin_plan, follow_plan
 from quorate_command.cluster.stopping import may_stop
 from quorate_command.joining import backups, peers
 from quorate_command.joining.admission import is_founder
+from quorate_command.joining.changes import (PROXIES_MAX, all_named, first_map, next_change,
+                                             unique)
 from quorate_command.joining.cluster_file import ClusterFile
 from quorate_command.joining.machine import new_id, variable_of
 from quorate_command.joining.runners import Runner
@@ -22,33 +25,11 @@ from quorate_command.local.processes import wait_until
 POLL_SECONDS = 1
 QUIET_SECONDS = 5  # Shorter waits are normal, and are not mentioned.
 CONNECT_SECONDS = 30
-NODES_MAX, PROXIES_MAX = 256, 64  # A map cannot list more.
 PROXY_NAME = variable_of("proxy", "name")
 
 
 def _digest(text: str) -> str:
     return hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest()
-
-
-def _unique(name: str, replica: str, others: List[Dict[str, Any]]) -> str:
-    return f"{name}-{replica[:4]}" if any(one["name"] == name for one in others) else name
-
-
-def _all_named(cluster: peers.Map) -> List[Dict[str, Any]]:
-    return cluster["nodes"] + cluster.get("removed", []) + cluster.get("proxies", [])
-
-
-def first_map(founders: List[peers.Peer]) -> peers.Map:
-    nodes: List[Dict[str, Any]] = []
-    for one in founders:
-        nodes.append({"name": _unique(one.name, one.replica, nodes), "replica": one.replica,
-                      "host": one.host, "port": peers.NODE_PORT,
-                      **({"zone": one.zone} if one.zone else {})})
-    return {"cluster": new_id(), "epoch": 1, "replicas": min(COPIES, len(nodes)), "nodes": nodes,
-            "ledgers": True,
-            "proxies": [{"name": node["name"], "host": node["host"], "port": peers.PROXY_PORT}
-                        for node in nodes[:PROXIES_MAX]],
-            "namespaces": [{"id": 1, "name": "default", "kind": "mixed"}]}
 
 
 def why_not_found(founders: List[peers.Peer]) -> str:
@@ -100,7 +81,8 @@ class Joining:
 
     def founders(self) -> List[peers.Peer]:
         notes = self._notes
-        own = [peers.Peer(notes.address, "", True, self._replica, notes.name, notes.zone)]
+        own = [peers.Peer(notes.address, "", True, self._replica, notes.name, notes.zone,
+                          further=tuple(self._machine.replicas()[1:]))]
         return own * is_founder(self._machine, self._file) + peers.look_at(self._file, [
             (host, peers.NODE_PORT) for host in self._file.addresses if host != notes.address])
 
@@ -117,7 +99,7 @@ class Joining:
                 if (why := why_not_found(founders)) or not may_found or \
                         self._notes.address != first:
                     return why or f"waiting for {first} to found the cluster"
-                cluster = first_map(founders)
+                cluster = first_map(founders, self._file.partitions)
             machine.write_settings(self._file, cluster)
             return ""
 
@@ -132,8 +114,11 @@ class Joining:
         variables = machine.write_settings(self._file, cluster)
         machine.write_identity(cluster)
         self._start(variables, cluster)
-        if is_new := not notes.proxy_only and notes.member != self._replica:
-            self._become_member()
+        replicas = set(machine.replicas())
+        newcomers = replicas - set(notes.member.split())
+        is_new = bool(newcomers) and newcomers == replicas
+        if newcomers:
+            self._become_member(is_new)
         self._await(lambda: self._why_not_reached() or self._why_not_ready())
         if is_unlisted := not (notes.proxy_name or machine.setting("proxy", "name")):
             self._insist(self._list_proxy)
@@ -142,7 +127,7 @@ class Joining:
             self._insist(self._revoke_retired_tokens)
         backups.set_up(self._runner, self._file, is_new)
         self._settle_copies()
-        if is_new or is_unlisted:
+        if newcomers or is_unlisted:
             # The next command may go to another machine, which needs a moment to connect.
             wait_until(self._is_well, CONNECT_SECONDS)
         if advice := advice_on_copies(self._client):
@@ -150,16 +135,20 @@ class Joining:
         self.say("joined" if machine.has_changed else "unchanged")
 
     def _start(self, variables: Dict[str, Dict[str, str]], cluster: peers.Map) -> None:
-        """A rotation ends with a new session key, and so with a restart of both programs. That
+        """A rotation ends with a new session key, and so with a restart of all programs. That
         closes the links that were opened with the old keys. A new name restarts only the proxy, and
         at once, because the cluster misses it until then."""
         runner, notes, name = self._runner, self._notes, variables["proxy"].get(PROXY_NAME, "")
         digest = _digest(json.dumps([variables.get("node"), {**variables["proxy"], PROXY_NAME: ""},
-                                     self._replica], sort_keys=True))
+                                     " ".join(self._machine.replicas())], sort_keys=True))
         stopped = [role for role in variables if not runner.is_running(role)]
         if notes.started != digest:
             runner.enable()
-            if not stopped and notes.member == self._replica and cluster["replicas"] >= COPIES:
+            members = [node.role for node in self._machine.nodes()
+                       if node.identity("replica") in notes.member.split()]
+            # A node that has yet to join is not missed.
+            is_serving = (members or notes.proxy_only) and not {*members, "proxy"} & {*stopped}
+            if is_serving and cluster["replicas"] >= COPIES:
                 self._await(lambda: self._why_not_stop(cluster))
         for role in variables:
             if role in stopped or notes.started != digest or \
@@ -187,13 +176,13 @@ class Joining:
             nodes = self._client.get(peers.MAP)["nodes"]
         except (Failure, OSError, HTTPException) as failure:
             return f"waiting for its proxy: {failure}"
-        for node in nodes:
-            if node["replica"] == self._replica and node["host"] != address and \
-                    not peers.answers(self._file, node):
-                place = peers.url_of(address, node["port"]).partition("//")[2]
-                return (f"waiting, because the map has this node at {node['host']}. Join with that "
-                        f"--address, or run: quorate address {node['name']}={place}")
-        return ""
+        replicas = self._machine.replicas()
+        moved = [node for node in nodes if node["replica"] in replicas and node["host"] != address
+                 and not peers.answers(self._file, node)]
+        places = " ".join(f"{node['name']}={peers.url_of(address, node['port']).partition('//')[2]}"
+                          for node in moved)
+        return places and (f"waiting, because the map has this node at {moved[0]['host']}. Join "
+                           f"with that --address, or run: quorate address {places}")
 
     def _why_not_ready(self, path: str = "/readyz?quorum=1") -> str:
         try:
@@ -202,18 +191,19 @@ class Joining:
             return f"waiting for its proxy: {failure}"
         return ""
 
-    def _become_member(self) -> None:
+    def _become_member(self, is_new: bool) -> None:
         self._await(lambda: self._why_not_ready(peers.MAP))
-        self._insist(self._add_node)
+        self._insist(self._add_nodes)
         self._insist(self._remove_replaced_proxy)
         cluster, notes = self._client.get(peers.MAP), self._notes
-        if all(node["replica"] != self._replica for node in cluster["nodes"]):
+        replicas = self._machine.replicas()
+        if not {node["replica"] for node in cluster["nodes"]}.issuperset(replicas):
             raise Failure("the plan was cancelled before this machine's node got any data")
         self._machine.save_map(cluster)
-        # The map lists nodes in the order in which they came.
-        place = [node["replica"] for node in cluster["nodes"]].index(self._replica) + 1
-        notes.brings_copies = place == COPIES and not notes.replace
-        notes.member, notes.replace, notes.replaced_host = self._replica, "", ""
+        if is_new and not notes.replace:
+            notes.brings_copies = any(node["replica"] == self._replica
+                                      for node in machines.third(cluster["nodes"]))
+        notes.member, notes.replace, notes.replaced_host = " ".join(replicas), "", ""
         self._machine.save_notes()
 
     def _settle_copies(self) -> None:
@@ -274,23 +264,20 @@ class Joining:
 
         self._await(obstacle)
 
-    def _add_node(self) -> None:
-        cluster, notes = self._client.get(peers.MAP), self._notes
-        if any(node["replica"] == self._replica for node in cluster["nodes"]):
+    def _add_nodes(self) -> None:
+        machine, notes = self._machine, self._notes
+        others = [host for host in machine.hosts_to_ask(self._file)
+                  if host not in (notes.address, notes.replaced_host)]
+        cluster = self._client.get(peers.MAP)
+        ports = dict(zip(machine.replicas(), machine.ports(cluster)))
+        if not next_change(cluster, notes, ports):  # An interrupted run may have begun the plan.
             self._await(lambda: "waiting for the plan to end"
                         if "plan" in self._client.get(peers.MAP) else "")
-            return
-        name = _unique(notes.name, self._replica, _all_named(cluster))
-        node = {"name": name, "host": notes.address, **({"zone": notes.zone} if notes.zone else {}),
-                "port": int(self._machine.setting("node", "listen.port") or peers.NODE_PORT)}
-        change: peers.Map = {"replace": {notes.replace: node}} if notes.replace else {"add": [node]}
-        plan = self._client.send("POST", PLANS, change)
-        others = [host for host in self._machine.hosts_to_ask(self._file)
-                  if host not in (notes.address, notes.replaced_host)]
-        peers.check_reached(self._file, others, notes.trusted, name, change)
-        follow_plan(self._client, self._plan_options(), plan,
-                    f"{name} takes the place of {notes.replace}" if notes.replace
-                    else f"{name} added")
+        while change := next_change(cluster, notes, ports):
+            plan = self._client.send("POST", PLANS, change.request)
+            peers.check_reached(self._file, others, notes.trusted, change.new, change.request)
+            follow_plan(self._client, self._plan_options(), plan, change.what)
+            cluster = self._client.get(peers.MAP)
 
     def _list_proxy(self) -> None:
         """Only a listed proxy is missed when it is cut off, and goes on accepting tokens then."""
@@ -308,7 +295,7 @@ class Joining:
         if notes.address in hosts.values():
             return {}
         name = next((node["name"] for node in cluster["nodes"] if node["replica"] == self._replica),
-                    _unique(notes.name, new_id(), _all_named(cluster)))
+                    unique(notes.name, new_id(), all_named(cluster)))
         outdated = [name] if name in hosts else []  # Its machine has a new address.
         if len(hosts) - len(outdated) == PROXIES_MAX:
             self.say(f"the map lists {PROXIES_MAX} proxies already, so if this one is cut off, "

@@ -53,12 +53,16 @@ class Page(WithSsh):
         self.assert_refused(3, "does not fit this file", file="other.secret")
         self.assert_refused(3, "has no node node-9", "--replace node-9")
         with self.writing():
+            self.assertRegex(self.join(2, "--nodes 2"), "(?s)is a zone.*node-3_n2 added.*: joined")
             self.machines[0].switch_off()
             self.assertIn("node-4: joined", self.type(COMPUTER, under("Add or replace a machine")))
             self.assertNotIn("node-1", self.await_well(3))
             self.lay_packages(self.next_release)
+            further_pid = "systemctl show --property MainPID quorate-node@n2"
+            before = self.type(2, further_pid)
             for number in 1, 2, 3:
                 self.type(number, under("Upgrade"))
+            self.assertNotEqual(self.type(2, further_pid), before)
             self.renew()
             self.rotate()
         for number in 1, 3:
@@ -160,10 +164,12 @@ class Mishaps(WithSsh):
         self.assert_refused(3, "give this machine's --zone")
         shutil.copy(self.path(COMPUTER, "root/cluster.secret"), self.path(3, "root"))
         self.type(3, "for time in $(seq 0.4 0.4 4); do "
-                     "timeout -s KILL $time quorate join cluster.secret --zone a || :; done")
-        self.join(3, "--zone a")
-        self.assertRegex(self.await_well(3), "node-4 .* zone a ")
-        self.type(0, "quorate remove --yes node-4")
+                     "timeout -s KILL $time quorate join cluster.secret --zone a --nodes 2 || :\n"
+                     "done")
+        self.join(3, "--zone a --nodes 2")
+        self.assertRegex(self.await_well(3), "node-4_n2 .* zone a ")
+        self.assertRegex(self.type(0, "quorate remove --yes --machine node-4"),
+                         "(?s)node-4 and node-4_n2 removed.*node-4 removed. A proxy")
         self.assert_refused(3, "was removed from the cluster")
         self.join(COMPUTER, "--proxy-only --via 10.0.0.2")
         self.type(COMPUTER, "systemctl is-enabled quorate-node", fails=True)

@@ -2,20 +2,27 @@
 # labels: integration
 """What a container runs: quorate run, with right and wrong cluster files, and quorate try run.
 Their ports are fixed, so they get their own network. test_five_commands.py has the services."""
+import contextlib
 import json
 import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
+import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
+from typing import Iterator
 from unittest import mock
 
+from client import Client
 from cluster import FAKETIME, ROOT, wait_until
 from hosts.foreground import InForeground
 from own_network import in_own_network
+from traffic.payments import book, transact
 
 TWO_DAYS_AGO = {**FAKETIME, "FAKETIME": "-2d"}
 
@@ -87,6 +94,7 @@ class Foreground(InForeground):
     def test_what_cannot_work_is_refused_before_anything_is_written(self) -> None:
         self.assertIn("can have 256 nodes", self.quorate(
             "new a.secret " + " ".join(f"m{number}" for number in range(257)), 2))
+        self.assertIn("power of two", self.quorate("new a.secret 127.0.0.1 --partitions 1000", 2))
         self.quorate("new a.secret 127.0.0.1")
         text = (self.folder / "a.secret").read_text()
         run = subprocess.run([*self.command(1, "run"), text], capture_output=True, text=True)
@@ -187,32 +195,102 @@ class Foreground(InForeground):
         wait_until(lambda: "unauthenticated" in self.curl("v1/namespaces", header="leaked"), 30,
                    "the proxy has followed the list")
 
-    def test_the_advice_leads_out_of_the_loss_of_a_majority(self) -> None:
-        self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3")
-        machines = {number: self.start_machine(number) for number in (1, 2, 3)}
+    def kill(self, machine: subprocess.Popen) -> None:
+        children = pathlib.Path(f"/proc/{machine.pid}/task/{machine.pid}/children").read_text()
+        for pid in machine.pid, *map(int, children.split()):
+            os.kill(pid, signal.SIGKILL)
+        machine.wait()
+
+    @contextlib.contextmanager
+    def paying(self) -> Iterator[list[int]]:
+        """Each payment is tried once. Yields the amounts, which grow until the block ends."""
+        token = (self.folder / "1/joined/machine.header").read_text().partition(": ")[2].strip()
+        client, done, paid = Client(7000, 60), threading.Event(), list[int]()
+        self.addCleanup(client.close)
+
+        def pay() -> None:
+            while not done.wait(0.05):
+                amount = len(paid) + 1
+                answer = transact(client, [book(f"from-{amount % 16}", -amount),
+                                           book("shop", amount)], headers={"Authorization": token})
+                self.assertEqual(answer.status, 200, answer)
+                paid.append(amount)
+
+        with ThreadPoolExecutor() as pool:
+            payer = pool.submit(pay)
+            try:
+                wait_until(lambda: len(paid) > 5 or payer.done(), 60, "payments are made")
+                yield paid
+            finally:
+                done.set()
+                payer.result()
+
+    def assert_booked(self, paid: list[int]) -> None:
+        ledger = json.loads(self.curl("v1/ledgers/bank/shop?limit=1"))
+        self.assertEqual(ledger["sum"], sum(paid))
+
+    def test_machines_with_two_nodes_are_lost_one_by_one(self) -> None:
+        self.gib = 2
+        self.quorate("new a.secret 127.0.0.1 127.0.0.2 127.0.0.3 --partitions 64")
+        machines = {number: self.start_machine(number, "--nodes 2") for number in (1, 2, 3)}
         for number in machines:
-            self.await_words(number, ": joined")
+            self.await_words(number, ": joined", 60)
+        self.await_words(1, "needs ports 7101, 7102, 7201 and 7443")
+        self.assertIn("3 machines with 6 nodes are up", self.quorate("status --wait 100"))
+        self.assertIn("One machine may be", self.quorate("status --may-stop --wait 100"))
+        self.assertIn("quorate_node_serving 1", self.curl("metrics/nodes/_local_n2"))
+        name = json.loads(self.curl("v1/cluster/map"))["nodes"][4]["name"]
+        self.assertIn("on one machine", self.quorate(f"remove --yes --machine {name}", 1))
+        self.assertIn("keeps them", self.quorate("run a.secret --nodes 1", 1))
+        self.quorate("namespace add bank --kind cas --timeout-ms 30000")
+
+        with self.paying() as paid:
+            self.kill(machines[3])
+            wait_until(lambda: f"quorate join --replace {name} <" in self.curl("v1/cluster"), 60,
+                       "the status has the remedy")
+            machines[4] = self.start_machine(4, f"--replace {name}")
+            self.await_words(4, ": joined", 120)
+        self.assertEqual((self.folder / "4.log").read_text().count("is under way. To cancel"), 1)
+        self.assertIn("3 machines with 6 nodes are up", self.quorate("status --wait 100"))
+        self.assert_booked(paid)
+        self.quorate("backup saved")
+
         self.quorate("put --level all default/colour blue")
-        for number in 2, 3:
-            machines[number].terminate()
-            machines[number].wait()
+        for number in 2, 4:
+            self.kill(machines.pop(number))
+        self.follow_the_advice_on_a_lost_majority(machines)
+        self.assertEqual(self.quorate("get --level all default/colour"), "blue")
+
+        for number in 1, 5, 6:
+            self.kill(machines[number])
+        shutil.rmtree(self.folder / "1")
+        (self.folder / "a.secret").rename(self.folder / "lost.secret")
+        self.quorate("new a.secret --from lost.secret 127.0.0.1")
+        self.start_machine(1, "--nodes 3")
+        self.await_words(1, ": joined", 60)
+        self.assertIn("Its 3 nodes keep one copy", self.quorate("status --wait 100"))
+        self.assertEqual(json.loads(self.curl("v1/cluster"))["partitions"], 64)
+        self.quorate("restore saved --settings")
+        self.assert_booked(paid)
+
+    def follow_the_advice_on_a_lost_majority(self, machines: dict[int, subprocess.Popen]) -> None:
         said = self.quorate("status --wait 5", 1)
         self.assertNotIn("the setting name", said)
         recover = re.findall(r"join --replace NODE, .*?: quorate (.*?--accept-loss)", said)[-1]
-        for number, name in zip((4, 5), recover.split()[1:]):
-            self.start_machine(number, f"--replace {name}")
-            self.await_words(number, "trying again")
+        for number, name in zip((5, 6), recover.split()[1:]):
+            machines[number] = self.start_machine(number, f"--replace {name}")
             recover = re.sub(r"NEW\d=HOST:PORT", f"new-{number}=127.0.0.{number}:7101", recover, 1)
+        for number in 5, 6:
+            self.await_words(number, "trying again", 60)
         self.quorate(f"{recover} --destroyed --yes")
-        for number in 4, 5:
+        for number in 5, 6:
             self.await_words(number, ": joined")
-        self.assertEqual(self.quorate("get --level all default/colour"), "blue")
 
     def test_the_third_machine_brings_three_copies(self) -> None:
         self.quorate("new a.secret 127.0.0.1")
         machines = {}
-        for number, words in (1, ": joined"), (2, "add a third node"), (3, "cannot be undone"):
-            machines[number] = self.start_machine(number)
+        for number, words in (1, ": joined"), (2, "add a third machine"), (3, "cannot be undone"):
+            machines[number] = self.start_machine(number, "--nodes 2" * (number == 1))
             self.await_words(number, words)
             self.quorate(f"put default/key-{number} value")
             if number < 3:

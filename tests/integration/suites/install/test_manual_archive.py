@@ -18,7 +18,6 @@ class Installing(FromArchive):
             if heading.startswith("Prepare"):
                 self.machines[2].switch_off()
         self.assertEqual(self.type(3, "quorate get --level all default/colour"), "blue")
-        self.assertRegex(self.type(0, "quorate status || :"), r"(?m)^node-5 .*machine-1")
         self.type(1, "systemctl start quorate-backup && systemctl is-enabled quorate-node")
 
 

@@ -33,8 +33,6 @@ class Page(Site):
         self.assertRegex(self.type(0, "dpkg-query -W quorate-node"), r"\.1$")
         self.assertIn("node-4 takes the place of node-3", everything)
         wait_until(lambda: self.machines[0].run("quorate status")[0] == 0, 60, "all is well")
-        self.assertRegex(self.type(0, "quorate status"), r"(?m)^node-5 .*machine-1")
-        self.look_at_a_further_node()
         self.use_from_python()
         self.run_the_copies()
         self.lose_power()
@@ -47,25 +45,9 @@ class Page(Site):
                       self.type(2, "systemctl --no-pager status quorate-node", fails=True))
         self.type(2, f"systemd-analyze security --threshold=20 {SERVICES}")
 
-    def look_at_a_further_node(self) -> None:
-        """It reloads with the machine's first node, and outlives that one's failure."""
-        def show(unit: str, name: str) -> str:
-            return self.type(0, f"systemctl show --value -p {name} {unit}").strip()
-
-        pid = show("quorate-node@5", "MainPID")
-        self.type(0, "systemctl reload quorate-node")
-        wait_until(lambda: "code=exited" in show("quorate-node@5", "ExecReload"), 30, "it reloads")
-        self.type(0, "systemctl kill --signal=KILL quorate-node")
-        wait_until(lambda: show("quorate-node", "NRestarts") == "1" and
-                   show("quorate-node", "SubState") == "running", 60, "the first node is back")
-        self.assertEqual(show("quorate-node@5", "MainPID"), pid)
-        self.type(0, "dpkg --install ./quorate-node*.deb && systemctl is-active quorate-node@5")
-        self.assertNotEqual(show("quorate-node@5", "MainPID"), pid)
-
     def purge_and_come_back(self) -> None:
         says = self.type(0, "apt purge quorate-node")
         self.assertIn("The data in /var/lib/quorate stays", says)
-        self.type(0, "systemctl is-active quorate-node@5", fails=True)
         self.type(0, "dpkg --purge quorate-node && test -e /var/lib/quorate/IDENTITY")
         # The purge has taken the settings for encrypted links, and the node must not run without.
         self.type(0, "apt install ./quorate-node*.deb && ! systemctl is-active quorate-node")

@@ -7,6 +7,7 @@ from typing import Dict
 
 from quorate_command.cluster.client import Failure
 from quorate_command.joining import own_settings
+from quorate_command.joining.own_nodes import FOLDERS
 from quorate_command.joining.places import DATA, ETC, volume
 from quorate_command.terminal.formats import size
 
@@ -27,7 +28,9 @@ def _find_nodes() -> Dict[pathlib.Path, int]:
         with contextlib.suppress(OSError):
             settings = own_settings.parse(path.read_text(errors="surrogateescape"))
             nodes[pathlib.Path(settings.get("data") or DATA)] = reserve(settings)
-    return nodes
+    # The further nodes that quorate join starts have their directories inside the first one's.
+    return nodes | {data / name: nodes[data] for data in nodes for name in FOLDERS
+                    if os.path.isdir(data / name / "store")}
 
 
 def _compaction_bytes(data: pathlib.Path) -> int:
