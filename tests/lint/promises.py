@@ -1,5 +1,5 @@
-"""Each promise in the manual names a test that the gate runs. If it names a mutant too, a unit test
-must plant that one itself, and the simulator must have a stored seed for it."""
+"""Each promise in the manual names, in a comment, a test that the gate runs. If it names a mutant
+too, a unit test must plant that one itself, and the simulator must have a stored seed for it."""
 import re
 
 from tree import Tree, line_of
@@ -7,7 +7,7 @@ from tree import Tree, line_of
 PAGE = "api/docs/guarantees.md"
 SECTION = re.compile(r"^## Promises\n.*?(?=^## |\Z)", re.MULTILINE | re.DOTALL)
 PROMISE = re.compile(r"^- .*(?:\n  .*)*", re.MULTILINE)
-EVIDENCE = re.compile(r"\(`([a-z_]+(?:\.\w+)+)`(?:,\s+`([A-Z_]+)`)?\)\Z")
+EVIDENCE = re.compile(r"<!--([a-z_]+(?:\.\w+)+)(?:,\s+([A-Z_]+))?-->\Z")
 
 
 def check(tree: Tree) -> list[str]:
@@ -20,7 +20,7 @@ def check(tree: Tree) -> list[str]:
         place = f"{PAGE}:{line_of(text, promise.start())}"
         evidence = EVIDENCE.search(promise[0])
         if not evidence:
-            findings.append(f"{place}: end the promise with (`test`) or (`test`, `MUTANT`)")
+            findings.append(f"{place}: end the promise with <!--test--> or <!--test, MUTANT-->")
         elif not _is_in_gate(tree, evidence[1]):
             findings.append(f"{place}: the gate has no test {evidence[1]}")
         elif evidence[2] and not _knows_mutant(tree, evidence[1], evidence[2]):

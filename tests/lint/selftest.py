@@ -10,6 +10,7 @@ import unittest.mock
 
 sys.dont_write_bytecode = True
 
+import api_tables
 import banned
 import citations
 import deflists
@@ -477,8 +478,8 @@ class PromisesTest(Planted):
         self.plant("tests/integration/suites/api/test_more.py", "# labels: integration night\n")
 
     def test_clean(self):
-        for evidence in ("(`sim.day`, `NO_TWICE`)", "(`unit.api.twice`, `NO_TWICE`)",
-                         "(`integration.day`)"):
+        for evidence in ("<!--sim.day, NO_TWICE-->", "<!--unit.api.twice, NO_TWICE-->",
+                         "<!--integration.day-->"):
             self.plant(promises.PAGE, self.PAGE.format(evidence))
             self.assert_clean(promises)
 
@@ -486,8 +487,9 @@ class PromisesTest(Planted):
         self.assert_found(promises, promises.PAGE, "# Guarantees\n", "no section")
         self.assert_found(promises, promises.PAGE, self.PAGE.format("Truly."), "end the promise")
         for test in "sim.more", "sim.gone", "integration.more", "integration.gone", "unit.api.gone":
-            self.assert_found(promises, promises.PAGE, self.PAGE.format(f"(`{test}`)"), "no test")
-        for evidence in "(`sim.day`, `GONE`)", "(`unit.api.other`, `NO_TWICE`)":
+            self.assert_found(promises, promises.PAGE, self.PAGE.format(f"<!--{test}-->"),
+                              "no test")
+        for evidence in "<!--sim.day, GONE-->", "<!--unit.api.other, NO_TWICE-->":
             self.assert_found(promises, promises.PAGE, self.PAGE.format(evidence), "nothing shows")
 
 
@@ -509,6 +511,19 @@ parser.parse_args()
         for page in (reference.SETTINGS, reference.COMMANDS):
             self.plant(page, f"Before\n{reference.BEGIN}old\n{reference.END}After\n")
         reference.write(Tree(self.root))
+
+    def test_routes_and_limits_follow_their_definitions(self):
+        self.plant("proxy/http/routes.def", 'QUO_ROUTE(A, "/a/{ns}", QUO_METHODS_READ |\n'
+                                            '    QUO_METHOD_PUT, DATA, handler, "an a")\n')
+        self.assertIn("| `/a/{namespace}` | GET, PUT | an a |", api_tables.routes(Tree(self.root)))
+        self.plant(api_tables.HEADERS[0], "#define QUO_A 2048u /* b */\n#define QUO_B \\\n"
+                                          "    (QUO_A * UINT64_C(1024))\n")
+        for path in api_tables.HEADERS[1:]:
+            self.plant(path, "")
+        self.assertEqual(api_tables.filled(Tree(self.root), "{A}, {A:KiB}, {B:MiB}"),
+                         "2,048, 2 KiB, 2 MiB")
+        for wrong in "{GONE}", "{A:MiB}":
+            self.assertRaises(CannotRun, api_tables.filled, Tree(self.root), wrong)
 
     def test_written(self):
         self.assert_clean(reference)

@@ -23,8 +23,8 @@ from manual.quickstart import Quickstart
 # Their examples build on each other, in this order.
 DOCUMENTS = tuple(f"api/docs/{name}.md" for name in (
     "tutorial", "payments", "collections", "levels", "keys", "listings", "retries",
-    "reference/levels", "reference/collections", "reference/batches", "reference/ledgers",
-    "reference/retries"))
+    "reference/levels", "reference/collections", "reference/batches", "reference/retries",
+    "reference/failures"))
 
 
 class Documents(unittest.TestCase):

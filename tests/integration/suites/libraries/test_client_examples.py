@@ -110,6 +110,12 @@ class Examples(ClusterTest):
         self.assert_samples_run("python", "example.py", sys.executable,
                                 PYTHONPATH=str(CLIENTS / "python"))
 
+    def test_the_payment_of_the_guide(self):
+        program = self.program(ROOT / "api/docs/payments.md", "python", "pay.py")
+        for _ in range(2):
+            self.assertEqual(self.call(sys.executable, program, PYTHONPATH=str(CLIENTS / "python")),
+                             "paid\npaid\nrefused\nopening 500 500\norder-1 -400 100\n")
+
     def test_javascript(self):
         """From the packed file, without a network."""
         need("npm", "npm")
