@@ -393,6 +393,8 @@ class Ledgers(Groups):
     def write_first(cluster: Any, client: Any) -> None:
         """One counter is added to after the first step of its erasure, and so keeps a slot of a
         later generation. The change feed reports each step."""
+        position = "now"
+
         def restart(settings: list[str]) -> None:
             for node, text in zip(cluster.nodes, settings):
                 assert node.terminate() == 0
@@ -416,7 +418,7 @@ class Ledgers(Groups):
         for name in steps:
             succeeds(client.add(name, 100, "level=all", "social"))
             succeeds(client.request("DELETE", f"/v1/counters/social/{name}?level=all"))
-        position = succeeds(client.request("GET", "/v1/changes/social?since=now")).json["position"]
+        count_steps()  # This takes a position after the deletions.
         wait_until(lambda: count_steps() >= 3, 120, "one counter is erased")
         restart(usual)
 
