@@ -48,7 +48,7 @@ class Chain:
     def __init__(self, folder: str, urls: list[str]) -> None:
         self.folder, self.urls = pathlib.Path(folder), urls
         self.args = argparse.Namespace(url=urls, namespace=None, no_snapshot=False, chain=True,
-                                       since=None, skip_unavailable=False)
+                                       since=None, skip_unavailable=False, workers=None)
         self.client = Client(urls[0], timeout=4)
         self.expected: dict[str, State] = {}
         self.counts: collections.Counter[str] = collections.Counter()

@@ -38,7 +38,9 @@ def read_backup(folder: pathlib.Path, only: str | None = None) -> Data:
         name = entry["name"]
         records = data[name] = {} if "changes" not in entry else \
             read_backup(folder / manifest["since"]["directory"], name)[name]
-        for line in gzip.decompress((folder / entry["file"]).read_bytes()).splitlines():
+        files = [*entry.get("files", [entry]), *filter(None, [entry.get("amendment")])]
+        for line in b"".join(gzip.decompress((folder / one["file"]).read_bytes())
+                             for one in files).splitlines():
             item = json.loads(line)
             kind = OPS[item["op"]]
             member = item.get("id") or item["idempotency-key"] if kind == "timeline" else ""

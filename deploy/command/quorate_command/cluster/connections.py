@@ -77,12 +77,22 @@ class Connections:
         self._pool = ThreadPoolExecutor(count)
         self._stopped = threading.Event()
 
-    def again(self) -> "Connections":
+    def again(self, count: int = 0) -> "Connections":
         """Returns a new pool that knows which proxy works, and how fast the cluster can be."""
-        other = Connections(self.clients, self.count, self.patience)
+        other = Connections(self.clients, count or self.count, self.patience)
         other.rotation, other.pace = self.rotation, self.pace
         other.closing, other.check_closing = self.closing, self.check_closing
         return other
+
+    def for_worker(self, workers: int) -> "Connections":
+        """Returns a new pool for one of so many workers, which reads from the same snapshot."""
+        other = self.again(max(2, self.count // workers))
+        other.snapshot_since = self.snapshot_since
+        return other
+
+    def move_on(self, steps: int) -> None:
+        """Prefers a later proxy, so that workers do not all use the same one."""
+        self.rotation.current = (self.rotation.current + steps) % len(self.clients)
 
     def __enter__(self) -> "Connections":
         return self

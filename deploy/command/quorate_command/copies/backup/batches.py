@@ -2,6 +2,7 @@
 import http.client
 import json
 import re
+import time
 from concurrent.futures import Future
 from typing import Dict, List, Optional, Tuple
 
@@ -11,6 +12,8 @@ from quorate_command.cluster.wire import Document, dump, text_or_base64
 from quorate_command.copies.directory.history import time_of_etag
 
 NDJSON = {"Content-Type": "application/x-ndjson"}
+# A read that takes this long has waited for the proxy. No rest is longer than the second number.
+WAITED_SECONDS, REST_SECONDS_MAX = 0.0002, 0.5
 READS = "get", "counter", "entries", "elements", "statement"
 
 
@@ -22,11 +25,29 @@ def find(client: Client, target: str) -> Optional[Tuple[http.client.HTTPMessage,
     return None
 
 
+def read_in_few_turns(answer: http.client.HTTPResponse, count: int) -> bytes:
+    """Reads the answers to so many writes. They trickle in, and waking up for each few of them
+    would cost as much as all other work. So this rests until most of the others should be there."""
+    parts = [answer.read1()]
+    size, began = 0, time.monotonic()
+    expected = len(parts[0]) * count // max(parts[0].count(b"\n"), 1) - len(parts[0])
+    while parts[-1]:
+        before = time.monotonic()
+        parts.append(answer.read1())
+        size, now = size + len(parts[-1]), time.monotonic()
+        if now - before > WAITED_SECONDS and 0 < size < expected:
+            time.sleep(min((now - began) * min(0.75 * (expected - size) / size, 3),
+                           REST_SECONDS_MAX))
+    return b"".join([*parts, answer.read()])
+
+
 def post_lines(client: Client, lines: List[bytes], target: str = "/v1/batch",
-               is_safe: bool = True) -> List[bytes]:
-    """Returns the response to each line, and then the summary. `is_safe` allows a repetition."""
-    answers = client.open("POST", target, b"\n".join(lines), NDJSON, is_safe=is_safe).read() \
-        .rstrip().split(b"\n")
+               is_safe: bool = True, is_bulk: bool = False) -> List[bytes]:
+    """Returns the response to each line, and then the summary. `is_safe` allows a repetition.
+    `is_bulk` says that the lines are many, and alike."""
+    answer = client.open("POST", target, b"\n".join(lines), NDJSON, is_safe=is_safe)
+    text = read_in_few_turns(answer, len(lines)) if is_bulk else answer.read()
+    answers = text.rstrip().split(b"\n")
     if len(answers) != len(lines) + 1 or not answers[-1].startswith(b'{"summary"'):
         raise ConnectionError("the response to a batch was truncated")
     return answers

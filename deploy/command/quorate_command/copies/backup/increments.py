@@ -137,7 +137,7 @@ class Tracker:
                 raise
             # The node that an open position lacks may have trimmed its list long ago.
             was_open = self.stage == OPEN and refused.status == 410
-            self.position, self.stage, self.is_full, self.changed = "now", OPEN, True, None
+            self.forget()
             if not (was_open and is_history_checked):
                 why = printable(refused.problem["detail"]) if refused.status == 410 else \
                     "It was removed and added again."
@@ -145,6 +145,10 @@ class Tracker:
                                   f"{entry['contains_writes_before']} are not known. {why}"
                                   ) from None
         return True
+
+    def forget(self) -> None:
+        """Gives up the position, so that the namespace is copied in full."""
+        self.position, self.stage, self.is_full, self.changed = "now", OPEN, True, None
 
     def begin(self, seconds: float) -> None:
         """Takes a new position, from all nodes if they answer in time."""
@@ -199,11 +203,12 @@ class Tracker:
                 "tail": archive.write(f"{self.name}.tail.gz", (piece.data for piece in pieces))}
 
 
-def settle_all(trackers: Iterable[Tracker], brief: float = BRIEF_SECONDS) -> None:
+def settle_all(trackers: Iterable[Tracker], brief: float = BRIEF_SECONDS,
+               longest: float = SETTLE_SECONDS) -> None:
     """Brings the trackers to the point at which the snapshot can be taken. Namespaces that were
     copied before wait at most `brief` seconds for the others."""
     trackers = list(trackers)
-    seconds = brief if any(tracker.changed for tracker in trackers) else SETTLE_SECONDS
+    seconds = brief if any(tracker.changed for tracker in trackers) else longest
     start = time.monotonic()
     for tracker in trackers:
         if tracker.stage == OPEN:

@@ -93,14 +93,17 @@ class Range:
 
 
 def read_ranges(connections: Connections, source: Source, partitions: int,
-                reach: Callable[[float], None], left_out: Container[int] = ()) -> Iterator[Piece]:
+                reach: Callable[[float], None], left_out: Container[int] = (),
+                span: Optional[range] = None) -> Iterator[Piece]:
     """Yields the pieces in the order of the partitions, so that the same data gives the same
-    output. Calls `reach` with the share of the partitions whose pieces have all been yielded."""
+    output. Calls `reach` with the share of the partitions whose pieces have all been yielded.
+    With a `span`, it reads only those partitions."""
     coming: Deque[Tuple[Range, "Future[List[Piece]]"]] = deque()
-    first, width, done, keys, size = 0, 1, 0, 0, 0
-    while coming or first < partitions:
-        while first < partitions and len(coming) < AT_ONCE:
-            end = min(first + width, partitions)
+    first, stop = (span.start, span.stop) if span else (0, partitions)
+    width, done, keys, size = 1, 0, 0, 0
+    while coming or first < stop:
+        while first < stop and len(coming) < AT_ONCE:
+            end = min(first + width, stop)
             end = next((number for number in range(first, end) if number in left_out), end)
             if end > first:
                 one = Range(source, first, end)

@@ -156,12 +156,13 @@ class Reader:
             yield from in_order((0, part) if isinstance(part, bytes) else self._key(part)
                                 for part in parts)
 
-    def keys(self, reach: Callable[[float], None], pack: Callable[[bytes], bytes] = bytes) \
-            -> Iterator[Piece]:
+    def keys(self, reach: Callable[[float], None], pack: Callable[[bytes], bytes] = bytes,
+             span: Optional[range] = None) -> Iterator[Piece]:
         """Yields the keys in the cheapest order that the proxy offers. Calls `reach` with the share
-        that is done, if that is known."""
+        that is done, if that is known. A `span` limits it to these partitions."""
         source = Source(f"/v1/kv/{self.name}?{self._ask}{self._prefix}", self._long_key, pack)
-        for piece in read_ranges(self.connections, source, self.partitions, reach, self.left_out):
+        for piece in read_ranges(self.connections, source, self.partitions, reach, self.left_out,
+                                 span):
             self.counts["keys"] += piece.lines
             self.largest = max(self.largest, piece.largest)
             yield piece

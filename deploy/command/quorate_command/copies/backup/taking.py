@@ -103,12 +103,13 @@ def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
         for namespace, name in zip(namespaces, names):
             progress.begin(name)
             tracker = trackers.get(name)
-            draft = drafts.of.get(name) \
-                if drafts and snapshot and not (tracker and tracker.may_have_lost) else None
+            draft = drafts.of.get(name) if drafts else None
+            if draft and tracker and tracker.may_have_lost:
+                draft.start_again()
             changed = tracker.changed if tracker and tracker.is_chain and not tracker.is_full \
                 else None
             entries.append({**(
-                copy_draft(connections, namespace, snapshot, draft, archive, progress) if draft else
+                copy_draft(connections, namespace, snapshot, draft, progress) if draft else
                 copy_namespace(connections, namespace, snapshot if name in whole else {}, changed,
                                archive, progress)
             ), **links.get(name, {}), **({"mirrored": True} if name in mirrored else {})})
@@ -160,13 +161,10 @@ def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot
 
 
 def copy_draft(connections: Connections, namespace: Dict[str, Any], snapshot: Dict[str, Any],
-               draft: Draft, archive: NewArchive, progress: Progress) -> Dict[str, Any]:
+               draft: Draft, progress: Progress) -> Dict[str, Any]:
     """Like copy_namespace(), for a namespace of which earlier attempts may have copied a part."""
-    contents = draft.finish(connections, namespace, snapshot, progress)
-    file = archive.write(f"{namespace['name']}.ndjson.gz",
-                         counted(in_pieces(contents.lines(), pack), progress))
-    return {**contents.entry, **describe(namespace), **file,
-            **describe_overflowed(draft.overflowed)}
+    members = draft.copy(connections, namespace, snapshot, progress)
+    return {**describe(namespace), **members, **describe_overflowed(draft.overflowed)}
 
 
 def describe_overflowed(names: Set[bytes]) -> Dict[str, Any]:

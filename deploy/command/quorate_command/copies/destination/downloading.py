@@ -25,7 +25,7 @@ from quorate_command.cluster.client import Failure
 from quorate_command.cluster.wire import Document, format_seconds
 from quorate_command.copies.destination.rclone import Remote
 from quorate_command.copies.directory.archive import (MANIFEST, NOT_FETCHED, Archive, Damaged,
-                                                      Unreadable)
+                                                      Unreadable, files_of)
 from quorate_command.copies.directory.files import scratch_folder
 from quorate_command.copies.directory.reserve import Reserve
 from quorate_command.copies.directory.shelf import is_backup_name, read_shelf, time_of
@@ -71,7 +71,8 @@ class Download:
                 path.with_name(NOT_FETCHED).write_text(str(failure))
 
     def fetch_chains(self, archive: Archive, entries: List[Document]) -> None:
-        needed = [link for files in archive.find_chains(entries) for link in files] + \
+        needed = [(one, file) for links in archive.find_chains(entries) for one, entry in links
+                  for file in files_of(entry)] + \
             [(archive, entry["tail"]) for entry in entries if "tail" in entry]
         self._fetch(os.path.relpath(one.folder / file["file"], self.folder) for one, file in needed)
 

@@ -23,7 +23,7 @@ from quorate_command.cluster.wire import Document
 from quorate_command.copies.backup.reporting import machine_name
 from quorate_command.copies.destination.downloading import FORGOTTEN, Download
 from quorate_command.copies.destination.rclone import Remote
-from quorate_command.copies.directory.archive import MANIFEST, Archive, Damaged
+from quorate_command.copies.directory.archive import MANIFEST, Archive, Damaged, files_of
 from quorate_command.copies.directory.files import (Claim, make_folder, replace_file,
                                                     try_if_supported)
 from quorate_command.copies.directory.retention import Backup, find_replaced
@@ -107,7 +107,7 @@ class Upload:
 
     def _find_lacking(self, archive: Archive, namespace: str) -> List[str]:
         entry, name = archive.entries[namespace], archive.folder.name
-        return [path for one in filter(None, [entry, entry.get("tail")])
+        return [path for one in filter(None, [*files_of(entry), entry.get("tail")])
                 if self._there.get(path := f"{name}/{one['file']}") != one["bytes"]]
 
     def _has_manifest(self, archive: Archive) -> bool:
@@ -182,8 +182,8 @@ class Upload:
         with contextlib.suppress(OSError):
             if note.read_bytes() == self._remote.path.encode():
                 return True
-        wanted = {f"{name}/{entry['file']}": entry["sha256"] for entry in archive.namespaces
-                  if "changes" not in entry}
+        wanted = {f"{name}/{file['file']}": file["sha256"] for entry in archive.namespaces
+                  if "changes" not in entry for file in files_of(entry)}
         found = self._remote.hash_files({path: self._there[path] for path in wanted
                                          if path in self._there})
         if damaged := [path for path in wanted if found.get(path) != wanted[path]]:

@@ -2,6 +2,9 @@
 
     manifest.json        what there is, with lengths and SHA-256, and a checksum of itself
     NAME.ndjson.gz       the namespace NAME, a JSON object a line
+    NAME.A-B.ndjson.gz   instead of that, the keys of its partitions A to B (drafts.py)
+    NAME.collections.ndjson.gz    beside those, its timelines, sets and counters
+    NAME.amendment.gz    changes that belong on top of those, if the backup was interrupted
     NAME.tail.gz         in a chain, what the next backup must read again (increments.py)
     NAME.damaged         an empty file, once a check has found that namespace's file damaged
     NAME.forgotten       an empty file, once the operator no longer needs its history (shelf.py)
@@ -19,8 +22,10 @@ import math
 import os
 import pathlib
 import random
+import re
 import zlib
 from collections import deque
+from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property, lru_cache
 from itertools import chain
 from typing import BinaryIO, Callable, Dict, Iterable, Iterator, List, Optional, Tuple, Union
@@ -28,8 +33,8 @@ from typing import BinaryIO, Callable, Dict, Iterable, Iterator, List, Optional,
 from quorate_command.cluster.client import Failure, Misuse
 from quorate_command.cluster.wire import Document
 from quorate_command.copies.directory.files import (Claim, create_file, explain, lock_folder,
-                                                    replace_file, sync_folder, take_lock)
-from quorate_command.copies.directory.reserve import LOWER_KEEP, Reserve
+                                                    names_in, replace_file, sync_folder, take_lock)
+from quorate_command.copies.directory.reserve import LOWER_KEEP, NoRoom, Reserve
 from quorate_command.terminal.progress import warn
 
 MANIFEST = "manifest.json"
@@ -38,11 +43,17 @@ NOT_FETCHED = "not-fetched"  # In a download, this file says why the manifest ha
 FORMAT = "quorate-backup-1"
 INCREMENT = "quorate-increment-1"  # older releases must not take it for a full backup
 PARTIAL = "quorate-partial-1"  # nor this one, which lacks some partitions
+RANGES = "quorate-ranges-1"  # In any of these three, a namespace has several files.
+NOTES = ".draft.part"
+# The groups are the namespace, and the range of a file of keys.
+DRAFT_FILE = re.compile(r"([^.]+)\.(?:(?:(\d+-\d+)|collections)\.ndjson\.gz|draft|changed)"
+                        r"(?:\.part)+")
 BLOCK, SAMPLE, PACKED_BLOCK = 1 << 20, 1 << 14, 1 << 16
 GZIP = 31  # this selects the format for zlib
 HEADER = b"\x1f\x8b\x08\0\0\0\0\0"  # each member that pack() makes begins with this
 # An increment checks this many bytes of its chain, or one of that many parts if those are longer.
 PART_BYTES, PARTS_MAX = 4 << 20, 128
+CHECKS_AT_ONCE = 8
 # Releases up to 0.3.0 wrote no checksum. In their manifests, any other member shows damage.
 OLD_MEMBERS = set("""format id contains_writes_before one_moment ended namespaces cluster since
     directory name kind settings largest_value lines changes keys timelines entries sets elements
@@ -67,6 +78,15 @@ def pack(block: bytes) -> bytes:
     packer = zlib.compressobj(1, zlib.DEFLATED, GZIP,
                               strategy=zlib.Z_HUFFMAN_ONLY if is_dense else zlib.Z_DEFAULT_STRATEGY)
     return packer.compress(block) + packer.flush()
+
+
+def files_of(entry: Document) -> List[Document]:
+    """Returns the name, length, SHA-256 and number of lines of each file with an entry's data."""
+    return [*entry.get("files", [entry]), *filter(None, [entry.get("amendment")])]
+
+
+def split_lines(blocks: Iterable[bytes]) -> Iterator[bytes]:
+    return chain.from_iterable(block.splitlines(keepends=True) for block in blocks)
 
 
 def find_checksum(manifest: Document) -> str:
@@ -102,9 +122,9 @@ def writing_to(folder: pathlib.Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise Failure(f"{folder} cannot take the backup: {error.strerror}; nothing is left of it\n"
-                      f"  What to do: free some space, {LOWER_KEEP}, or choose another directory."
-                      ) from None
+        raise NoRoom(f"{folder} cannot take the backup: {error.strerror}; nothing is left of it\n"
+                     f"  What to do: free some space, {LOWER_KEEP}, or choose another directory."
+                     ) from None
 
 
 def write_file(path: pathlib.Path, members: Iterable[bytes]) -> Document:
@@ -121,13 +141,16 @@ def write_file(path: pathlib.Path, members: Iterable[bytes]) -> Document:
 
 
 class NewArchive:
-    """A backup that is being written. Its files are removed unless finish() is called."""
+    """A backup that is being written. Its files are removed unless finish() is called. With
+    `has_drafts`, those of drafts are left to the caller."""
 
-    def __init__(self, folder: Union[str, pathlib.Path]) -> None:
+    def __init__(self, folder: Union[str, pathlib.Path], has_drafts: bool = False) -> None:
         self.folder, self._is_made = pathlib.Path(folder), not os.path.exists(folder)
         self._names: List[str] = []
+        self._adopted: List[str] = []
+        self._has_drafts = has_drafts
         self._claim = Claim(self.folder, "another backup is being written to")
-        # The .part files of a backup that was killed are worthless, so they do not count.
+        # The .part files of a backup that was killed do not count.
         if others := [name for name in self._claim.names if not name.endswith(".part")]:
             self._claim.release()
             raise Misuse(f"{folder} is not empty: it contains {others[0]}\n"
@@ -135,14 +158,20 @@ class NewArchive:
 
     def __enter__(self) -> "NewArchive":
         for left in self._claim.names:
-            (self.folder / left).unlink()
+            if not (self._has_drafts and DRAFT_FILE.fullmatch(left)):
+                (self.folder / left).unlink()
         return self
 
     def write(self, name: str, members: Iterable[bytes]) -> Document:
         self._names.append(name)
         return {**write_file(self.folder / f"{name}.part", members), "file": name}
 
+    def adopt(self, names: Iterable[str]) -> None:
+        """Includes files of a draft, which start_again() does not remove."""
+        self._adopted += names
+
     def start_again(self) -> None:
+        self._adopted = []
         while self._names:
             for end in ".part", "":
                 (self.folder / (self._names[-1] + end)).unlink(missing_ok=True)
@@ -150,13 +179,17 @@ class NewArchive:
 
     def preview(self, manifest: Document) -> "Archive":
         """Opens it for reading before it is finished."""
-        return Archive(self.folder, {**manifest, "namespaces": [
-            {**entry, "file": f"{entry['file']}.part"} for entry in manifest["namespaces"]]})
+        copy = json.loads(json.dumps(manifest))
+        for file in chain.from_iterable(map(files_of, copy["namespaces"])):
+            file["file"] += ".part"
+        return Archive(self.folder, copy)
 
     def finish(self, manifest: Document) -> None:
-        is_partial = any("missing_partitions" in entry for entry in manifest["namespaces"])
-        manifest = {"format": PARTIAL if is_partial else INCREMENT if "since" in manifest else
-                    FORMAT, **manifest}
+        members = set(chain(*manifest["namespaces"]))
+        manifest = {"format": RANGES if "files" in members else
+                    PARTIAL if "missing_partitions" in members else
+                    INCREMENT if "since" in manifest else FORMAT, **manifest}
+        self._names += self._adopted
         with writing_to(self.folder):
             for name in self._names:
                 (self.folder / f"{name}.part").rename(self.folder / name)
@@ -170,7 +203,7 @@ class NewArchive:
             self.start_again()
         finally:
             self._claim.release()
-        if self._is_made:
+        if self._is_made and not names_in(self.folder):
             self.folder.rmdir()
 
 
@@ -239,7 +272,7 @@ class Archive:
         with reading(path) as file, \
                 contextlib.suppress(ValueError, TypeError, KeyError, RecursionError):
             manifest: Document = json.loads(file.read(MANIFEST_MAX).decode())
-            if manifest["format"] not in (FORMAT, INCREMENT, PARTIAL):
+            if manifest["format"] not in (FORMAT, INCREMENT, PARTIAL, RANGES):
                 raise (Unreadable if is_intact(manifest) else Damaged)(
                     f"{path} has format {manifest['format']}, which this program does not "
                     "know\n  What to do: restore with the release that made it.")
@@ -260,26 +293,36 @@ class Archive:
         """Returns whether the manifests show that it has no record of this namespace."""
         with contextlib.suppress(Damaged):
             return not (self.entries[name]["lines"] or any(
-                entry["lines"] for _, entry in self.find_chains([self.entries[name]])[0]))
+                file["lines"] for _, entry in self.find_chains([self.entries[name]])[0]
+                for file in files_of(entry)))
         return False
 
     def check(self, entries: List[Document], part: int = 0, parts: int = 1) -> None:
         """Compares each file's length and SHA-256 with the manifest. To check only one of several
         parts, it unpacks the members that begin there, each of which has a CRC."""
-        for entry in entries:
-            with reading(path := self.folder / entry["file"]) as file:
-                status = os.fstat(file.fileno())
-                if (size := status.st_size) != entry["bytes"]:
-                    raise report_damage(path, f"has {size} bytes instead of {entry['bytes']}")
-                if parts == 1 and hash_file(path, status.st_mtime_ns) != entry["sha256"]:
-                    raise report_damage(path, "is damaged: its SHA-256 does not match the manifest")
-                begin, end = size * part // parts, size * (part + 1) // parts
-                for at in range(begin, end if parts > 1 else 0, PACKED_BLOCK):
-                    text = os.pread(file.fileno(), min(PACKED_BLOCK, end - at) + len(HEADER), at)
-                    if (found := text.find(HEADER) if at else 0) >= 0:
-                        file.seek(at + found)
-                        deque(unpack(file, path, end=end), 0)
-                        break
+        files = [file for entry in entries for file in files_of(entry)]
+        # Hashing leaves the interpreter free, so threads are enough to use all cores.
+        pool = ThreadPoolExecutor(min(os.cpu_count() or 1, CHECKS_AT_ONCE))
+        try:
+            deque((pool.map if len(files) > 1 else map)(
+                lambda file: self._check_file(file, part, parts), files), 0)
+        finally:
+            pool.shutdown(wait=False, cancel_futures=True)
+
+    def _check_file(self, entry: Document, part: int, parts: int) -> None:
+        with reading(path := self.folder / entry["file"]) as file:
+            status = os.fstat(file.fileno())
+            if (size := status.st_size) != entry["bytes"]:
+                raise report_damage(path, f"has {size} bytes instead of {entry['bytes']}")
+            if parts == 1 and hash_file(path, status.st_mtime_ns) != entry["sha256"]:
+                raise report_damage(path, "is damaged: its SHA-256 does not match the manifest")
+            begin, end = size * part // parts, size * (part + 1) // parts
+            for at in range(begin, end if parts > 1 else 0, PACKED_BLOCK):
+                text = os.pread(file.fileno(), min(PACKED_BLOCK, end - at) + len(HEADER), at)
+                if (found := text.find(HEADER) if at else 0) >= 0:
+                    file.seek(at + found)
+                    deque(unpack(file, path, end=end), 0)
+                    break
 
     def find_chains(self, entries: List[Document]) -> List[Chain]:
         """Returns the files of each of these namespaces, from its last full copy up to this backup.
@@ -351,18 +394,19 @@ class Archive:
         with reading(path := self.folder / entry["file"]) as file:
             for text in unpack(file, path, sha.update):
                 if end := text.rfind(b"\n") + 1:
-                    yield bytes(rest) + text[:end]
+                    yield b"".join((rest, memoryview(text)[:end]))
                     rest.clear()
                 rest += text[end:]
         if rest or entry.get("sha256") not in (None, sha.hexdigest()):
             raise report_damage(path, "has changed while it was read")
 
     def lines(self, entry: Document) -> Iterator[bytes]:
-        return chain.from_iterable(block.splitlines(keepends=True) for block in self.blocks(entry))
+        return split_lines(self.blocks(entry))
 
     def count_lines(self, entry: Document) -> None:
-        """Unpacks a namespace's file, and compares its number of lines with the manifest."""
-        count = sum(block.count(b"\n") for block in self.blocks(entry))
-        if count != entry["lines"]:
-            raise report_damage(self.folder / entry["file"],
-                                f"has {count} lines instead of {entry['lines']}")
+        """Unpacks a namespace's files, and compares their numbers of lines with the manifest."""
+        for file in files_of(entry):
+            count = sum(block.count(b"\n") for block in self.blocks(file))
+            if count != file["lines"]:
+                raise report_damage(self.folder / file["file"],
+                                    f"has {count} lines instead of {file['lines']}")

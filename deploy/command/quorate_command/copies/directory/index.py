@@ -77,6 +77,12 @@ def temporary_database() -> Iterator[sqlite3.Connection]:
                       "directory with room for 150 bytes a key, and for all increments.") from None
 
 
+def share_with_worker(database: sqlite3.Connection) -> None:
+    """Called in a forked worker, which only reads. A temporary database has no locks, so it is
+    enough that the worker writes no cached page to the file that it shares with its command."""
+    database.execute(f"PRAGMA cache_spill = {1 << 30}")
+
+
 class Index:
     """A sorted set of subjects, each of which may have a line. Several can share a database."""
 

@@ -16,6 +16,10 @@ COMPACTION_BYTES_MAX = 2 << 30
 LOWER_KEEP = "lower --keep (with --copy-keep, a destination keeps its history)"
 
 
+class NoRoom(Failure):
+    """A copy cannot be written, and must give back the space that it has taken."""
+
+
 def _find_nodes() -> Dict[pathlib.Path, int]:
     """Returns the reserve of each data directory that this machine may have."""
     def reserve(settings: Dict[str, str]) -> int:
@@ -61,6 +65,6 @@ class Reserve:
     def check(self, needed: int) -> None:
         """Raises Failure unless so many bytes may be written."""
         if self._bytes and shutil.disk_usage(self._folder).free - needed < self._bytes:
-            raise Failure(f"the copy has stopped, because it would take some of the last "
-                          f"{size(self._bytes)} on a disk that a node needs too. Earlier backups "
-                          f"are kept.\n  What to do: {self._remedy}.")
+            raise NoRoom(f"the copy has stopped, because it would take some of the last "
+                         f"{size(self._bytes)} on a disk that a node needs too. Earlier backups "
+                         f"are kept.\n  What to do: {self._remedy}.")

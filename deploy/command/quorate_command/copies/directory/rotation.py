@@ -23,7 +23,8 @@ from typing import Callable, Dict, List, Optional, Set, Tuple
 
 from quorate_command.cluster.client import Failure, Misuse
 from quorate_command.cluster.wire import Document
-from quorate_command.copies.directory.archive import MANIFEST, Archive, Damaged, write_manifest
+from quorate_command.copies.directory.archive import (MANIFEST, NOTES, Archive, Damaged,
+                                                      write_manifest)
 from quorate_command.copies.directory.files import Claim, explain, is_locked, lock_folder
 from quorate_command.copies.directory.retention import CLOCK_ERROR_MAX, Backup, find_replaced
 from quorate_command.copies.directory.shelf import (LATEST, NAME, History, Shelf, is_shelf,
@@ -115,10 +116,14 @@ class Rotation:
             claim.release()
             raise Misuse(f"{self.folder} is one backup, and --keep needs a directory for several\n"
                          "  What to do: choose another directory.")
-        for name in claim.names:  # a run that was killed may have left these
-            if NAME.fullmatch(name.removesuffix(".part")) and \
-                    (name.endswith(".part") or is_unfinished(self.folder / name)):
-                shutil.rmtree(self.folder / name, ignore_errors=True)
+        # A run that was killed may have left these. The last one with drafts is continued.
+        left = [name for name in claim.names if NAME.fullmatch(name.removesuffix(".part")) and
+                (name.endswith(".part") or is_unfinished(self.folder / name))]
+        drafted = [name for name in left if NAME.fullmatch(name) and
+                   os.access(self.folder / name, os.W_OK) and
+                   any((self.folder / name).glob(f"*{NOTES}"))][-1:]
+        for name in set(left).difference(drafted):
+            shutil.rmtree(self.folder / name, ignore_errors=True)
         self.now = time.time() + (clock_error if abs(clock_error) > CLOCK_ERROR_MAX else 0)
         self.shelf = Shelf(self.folder, self.now)
         # Each backup passes --copy-keep on, so that it outlasts those that were made with it.
@@ -132,6 +137,8 @@ class Rotation:
                       if time_of(name) < self.now + CLOCK_ERROR_MAX]
         # The name sorts last even if the clock was set back a little.
         self.name = name_of(max([self.now, *(time_of(name) + 0.002 for name in self._past)]))
+        for name in drafted:
+            (self.folder / name).rename(self.folder / self.name)
 
     @property
     def archives(self) -> Dict[str, Archive]:
@@ -306,9 +313,9 @@ class Rotation:
             self.archives[name] = Archive(archive.folder)
             print(f"Deleted {', '.join(gone)} from {name}.")
         # A run that was killed may have left the files of earlier ones.
-        for file in {f"{one}.{kind}.gz" for one in trimmed for kind in ("ndjson", "tail")} \
-                .intersection(os.listdir(archive.folder)):
-            (archive.folder / file).unlink()
+        for file in os.listdir(archive.folder):
+            if file.endswith(".gz") and file.partition(".")[0] in trimmed:
+                (archive.folder / file).unlink()
 
     def _delete(self, name: str) -> bool:
         """Returns False if it has to stay, and so the backups that it may need."""

@@ -8,7 +8,7 @@ from typing import Callable, Dict, List, Optional
 from quorate_command.cluster.client import Failure
 from quorate_command.copies.destination.downloading import downloading
 from quorate_command.copies.destination.rclone import is_remote
-from quorate_command.copies.directory.archive import Archive, Damaged
+from quorate_command.copies.directory.archive import Archive, Damaged, files_of
 from quorate_command.copies.directory.shelf import is_shelf, read_shelf
 from quorate_command.copies.restore.choosing import find_shelf
 from quorate_command.copies.restore.verdict import describe_lack
@@ -35,7 +35,7 @@ def _find_broken(archive: Archive, find_size: FindSize, known: Dict[str, List[st
         earlier = list(archive.entries)
     broken = known[archive.manifest["id"]] = [
         name for name, entry in archive.entries.items()
-        if find_size(archive.folder / entry["file"]) != entry["bytes"]
+        if any(find_size(archive.folder / one["file"]) != one["bytes"] for one in files_of(entry))
         or (archive.folder / f"{name}.damaged").exists() or "changes" in entry and name in earlier]
     return broken
 

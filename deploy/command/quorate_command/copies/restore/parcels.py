@@ -46,6 +46,43 @@ class Parcel:
         return change is not None and (not change or change != change_of(item))
 
 
+class Puts(Parcel):
+    """Plain keys on consecutive lines from `line` on. Each has only its `rest`, as an Item would,
+    and they become items only if their first request fails."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.rests: List[bytes] = []
+        self.line = 0
+
+    def is_full(self) -> bool:
+        return self.size >= PARCEL_BYTES or len(self.rests) >= PARCEL_LINES
+
+    def extend(self, rests: List[bytes], line: int, size: int) -> None:
+        self.line = self.line or line
+        self.rests += rests
+        self.size += size
+
+    def encode(self, shared: Item) -> List[bytes]:
+        """Each line gets the `shared` members, and its own ending of their Idempotency-Key."""
+        members = {name: shared[name] for name in sorted(shared, key="idempotency-key".__eq__)}
+        head = dump(members).encode()[:-1]
+        if "idempotency-key" in shared:
+            return [b'%s-%d",%s' % (head[:-1], *pair) for pair in enumerate(self.rests)]
+        head += b","
+        return [head + rest for rest in self.rests]
+
+    def make_items(self, shared: Item) -> None:
+        """The items encode to the same writes."""
+        for place, rest in enumerate(self.rests):
+            item = Item(shared)
+            item.line, item.size, item.rest = self.line + place, self.size // len(self.rests), rest
+            if "idempotency-key" in item:
+                item["idempotency-key"] += f"-{place}"
+            self.items.append(item)
+        self.rests = []
+
+
 def change_of(item: Item) -> str:
     is_free = item["op"] in ("add-elements", "remove-elements") or "id" in item or \
         (item["op"] == "add" and "min" not in item and "max" not in item and not item.steps)

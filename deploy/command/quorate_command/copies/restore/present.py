@@ -1,7 +1,8 @@
 """Finds out which parts of a backup a namespace already has, and whether it has other data.
 
-A restore that was interrupted leaves no notes: the next one reads what has arrived. The cluster and
-the backup may have their keys in any order, so those of the backup are looked up in an index.
+Without the notes of an interrupted restore (finished.py), the next one reads what has arrived. The
+cluster and the backup may have their keys in any order, so those of the backup are looked up in an
+index.
 """
 import json
 from itertools import chain, groupby
@@ -19,11 +20,15 @@ Place = Tuple[int, bytes]
 
 class Present:
     """A bitmap of the backup's lines that the cluster already has, and that need not be sent.
-    `is_empty` says that the cluster has nothing at all there."""
+    `is_empty` says that the cluster has nothing at all there. It has all of the `parts` too."""
 
     def __init__(self) -> None:
         self.count, self.is_empty = 0, True
+        self.parts: set[int] = set()
         self._bits = bytearray()
+
+    def has_lines(self) -> bool:
+        return bool(self._bits)
 
     def add(self, line: int) -> None:
         self._bits.extend(bytes(max(0, line // 8 + 1 - len(self._bits))))
@@ -93,12 +98,13 @@ def find_other_collection(there: Iterable[Item], kept: Iterable[Item]) -> Option
 
 
 def read_missing(lines: Iterable[bytes], entry: Dict[str, Any], present: Present,
-                 progress: Progress) -> Iterator[Item]:
+                 progress: Progress, first: int = 1, before: int = 0) -> Iterator[Item]:
     """Yields the lines that are not in `present`. Most need not be parsed, because the checksum has
-    shown that the file is as the backup wrote it."""
+    shown that the file is as the backup wrote it. They are numbered from `first`, and the earlier
+    files have `before` lines."""
     head = b'{"op":"put","ns":"%s",' % entry["name"].encode()
-    for number, line in enumerate(lines, 1):
-        if present.count and number in present:
+    for number, line in enumerate(lines, first):
+        if present.count and before + number in present:
             progress.skip(len(line))
         elif line.startswith(head) and len(line) <= LINE_MAX // 2 and b'"expires":' not in line:
             item = Item(op="put")

@@ -44,7 +44,7 @@ class Replacement:
         self._connections, self.namespace, self._contents = connections, namespace, contents
         self._name, self._database = namespace["name"], database
         self._deletes, self._writes = Index(database), Index(database)
-        self._was_empty = False
+        self.was_empty = False
         self.counts = Counter[Optional[int]]()
 
     def compare(self, exists: bool) -> None:
@@ -52,7 +52,7 @@ class Replacement:
         that does not exist yet counts as empty."""
         there = filter(None, self._read_cluster() if exists else [])
         if (first := next(there, None)) is None:
-            self._was_empty = True
+            self.was_empty = True
             self.counts[IN_BACKUP] = sum(
                 len(json.loads(line)["elements"]) if line.startswith(b'{"op":"add-elements"') else 1
                 for line in self._contents.lines())
@@ -85,10 +85,10 @@ class Replacement:
 
     def estimate_sizes(self) -> Optional[Sizes]:
         """Returns None if there is nothing to write, since deletes need no room."""
-        if self._was_empty and not self._contents.prefix or next(self.writes(), None) is None:
+        if self.was_empty and not self._contents.prefix or next(self.writes(), None) is None:
             return None
         old, there, freed, growth = Index(self._database), 0, 0, 0
-        for subject, count in self._measure([] if self._was_empty else (
+        for subject, count in self._measure([] if self.was_empty else (
                 line for block in self._read_cluster() for line in block.splitlines())):
             there += count
             # A deleted counter of kind crdt goes on counting against the quota.
@@ -107,7 +107,7 @@ class Replacement:
         return (deletion(self._name, subject) for subject, _ in self._deletes)
 
     def writes(self) -> Iterator[bytes]:
-        if self._was_empty:
+        if self.was_empty:
             yield from self._contents.lines()
         elif any(self._writes):
             yield from (line for _, line in
