@@ -21,6 +21,7 @@ import time
 import typing
 import urllib.parse
 
+import large_chores
 import large_costs
 import large_mending
 import machine
@@ -332,7 +333,8 @@ SCENARIOS: dict[str, typing.Callable[[Site], Figures]] = {
     "restore": measure_restore, "verify": measure_verify, "increment": measure_increment,
     "types": measure_types, "trickle": measure_trickle, "outage": measure_outage,
     "listing": measure_listing, "follower": measure_follower, "mending": large_mending.measure,
-    "costs": measure_costs, "etcd": large_costs.measure_etcd, "index": measure_index}
+    "costs": measure_costs, "etcd": large_costs.measure_etcd, "index": measure_index,
+    "chores": large_chores.measure}
 
 
 def of_large(name: str) -> typing.Callable[..., float]:
