@@ -147,7 +147,7 @@ class Ranges(ChainTest):
             sent = list[int]()
             self.kill_at(self.target, is_late, "restore", "monday")
             relay, reads = self.relay(self.target), list[str]()
-            relay.rewrite = lambda path: (reads.extend(RANGE.findall(path)), path)[1]
+            relay.hold = lambda request: reads.extend(RANGE.findall(request[1]))
             if not has_notes:
                 shutil.rmtree(self.folder / "home/quorate/restores")
             self.run_it(self.target, "restore", "monday", "--workers=2", relay.option)

@@ -8,7 +8,7 @@ import json
 import sqlite3
 from collections import Counter, deque
 from itertools import chain as concatenate
-from typing import Any, Dict, Iterator, List, Optional, Tuple
+from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
 
 from quorate_command.copies.backup.records import in_pieces
 from quorate_command.copies.backup.workers import run_side_by_side
@@ -148,6 +148,6 @@ class Contents:
             if rest:
                 break
         older = select(split_lines(concatenate([rest], blocks)), self._is_kept)
-        newer = ((subject, line) for subject, line in (self._newer if is_last else ()) if line)
-        yield from (piece.data for piece in
-                    in_pieces(line for _, line in heapq.merge(older, newer)))
+        newer = ((subject, line) for subject, line in self._newer if line)
+        merged: Iterable[Tuple[Subject, bytes]] = heapq.merge(older, newer) if is_last else older
+        yield from (piece.data for piece in in_pieces(line for _, line in merged))

@@ -301,11 +301,13 @@ class Archive:
         """Compares each file's length and SHA-256 with the manifest. To check only one of several
         parts, it unpacks the members that begin there, each of which has a CRC."""
         files = [file for entry in entries for file in files_of(entry)]
+        if len(files) == 1:
+            self._check_file(files[0], part, parts)
+            return
         # Hashing leaves the interpreter free, so threads are enough to use all cores.
         pool = ThreadPoolExecutor(min(os.cpu_count() or 1, CHECKS_AT_ONCE))
         try:
-            deque((pool.map if len(files) > 1 else map)(
-                lambda file: self._check_file(file, part, parts), files), 0)
+            deque(pool.map(lambda file: self._check_file(file, part, parts), files), 0)
         finally:
             pool.shutdown(wait=False, cancel_futures=True)
 
