@@ -154,7 +154,7 @@ class Ledgers(unittest.TestCase):
         self.assertEqual(book(text, skips_empty_amounts=True), BOOKED)
 
     def test_a_subtotal_is_no_booking(self) -> None:
-        for row in "3,ada Total,30", "Subtotal,ada,30":
+        for row in "3,ada Total,30", "Subtotal,ada,30", "Total January,ada,30":
             with self.refuses("looks like the sum of other rows", "--all-rows"):
                 book(f"booking,account,amount\n1,ada,10\n2,ada,20\n{row}\n4,bob,5\n")
 
