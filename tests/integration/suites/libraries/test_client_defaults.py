@@ -26,6 +26,15 @@ await q.put('bank', name, 'old', { ttl: minute.add(minute), timeout: minute });
 assert.equal(Math.ceil((await q.get('bank', name)).ttl / 60000), 2);
 await assert.rejects(q.put('bank', name, '', { ttl: Temporal.Duration.from('P1M') }), /in days/);
 await assert.rejects(q.put('bank', name, '', { ttl: minute.negated() }), /above 0/);
+const line = { op: 'put', ns: 'bank', key: `${name}half`, value: '' };
+await assert.rejects(q.transact((draft) => {
+    draft.write(line);
+    draft.get('bank', name).then(() => draft.write(line));
+}), /await each/);
+let late;
+await q.transact((draft) => { late = draft; });
+assert.throws(() => late.write(line), /is lost/);
+await assert.rejects(q.get('bank', line.key), { name: 'NotFound' });
 let kept;
 await assert.rejects(async () => {
     await using lock = await q.lock('bank', `${name}lock`, { ttl: minute, wait: minute });
@@ -188,6 +197,7 @@ class Python(ClusterTest):
             async with quorate.AsyncQuorate(self.relay.url, timeout=minute) as other:
                 async with other.snapshot() as later:
                     return later
+        self.assertRaisesRegex(TypeError, "AsyncQuorate", q.transact, lambda _: read())
         for ended in moment, asyncio.run(read()):
             self.assertRaisesRegex(quorate.NotApplied, "snapshot-gone", q.get, *at, snapshot=ended)
         q.append("social", self.prefix + "/posts", "a")

@@ -24,6 +24,7 @@ EXAMPLES = ROOT / "api" / "examples"
 SAID = """Ada
 nothing happened: counter-bound
 level: session
+feed: ada/posts hello
 paid: a
 paid: a
 refused: kim 20

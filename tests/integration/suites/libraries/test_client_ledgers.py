@@ -205,6 +205,7 @@ class Python(ClusterTest):
         self.assertEqual(self.q.balance(*self.ada), 40)
 
     def test_a_transact_is_not_taken_for_another(self):
+        self.top_up(100, "1")
         self.assertRaisesRegex((TypeError, ValueError), "first booking", self.q.transact,
                                lambda draft: draft.write(*self.rent[::-1]), id=1, ledger=self.ada)
         once = {"marker": self.prefix + "paid", "marker_namespace": "bank"}
