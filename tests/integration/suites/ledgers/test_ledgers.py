@@ -185,6 +185,10 @@ class Ledgers(AtomicTest):
         kept = self.fill("ab", 5)
         part = self.client.request("DELETE", f"/v1/kv/bank?prefix={self.prefix}ab/%01ledger/p")
         self.assertEqual(part.slug, "ledger-protected")
+        self.client.put(self.prefix + "ab/cart", b"")
+        below = self.client.request("DELETE", f"/v1/kv/bank?prefix={self.prefix}ab/")
+        self.assertEqual((below.slug, self.client.get(self.prefix + "ab/cart").status),
+                         ("ledger-protected", 200))
         while self.client.request("DELETE", f"/v1/kv/bank?prefix={self.prefix}a/").json["more"]:
             pass
         self.assertEqual([key for key in self.keys() if not key.startswith("ab/")], [])

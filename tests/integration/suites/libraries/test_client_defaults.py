@@ -170,6 +170,7 @@ class Python(ClusterTest):
         with self.two_keys_a_page():
             self.assertEqual(list(q.names("bank", "ledger", self.prefix)), names)
         self.assertLess(len(self.relay.requests), 6)
+        q.delete_ledger("bank", names[0])
         q.delete_prefix("bank", names[0] + "/", all_types=True)
         self.assertEqual(list(q.names("bank", "ledger", self.prefix)), names[2:])
 
