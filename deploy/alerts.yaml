@@ -99,7 +99,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has given an answer that shows less than its level promises"
-          description: "audit.violation in its log names the key. See deploy/docs/trouble.md, unless data was given up on purpose."
+          description: "audit.violation in its log names the key. See deploy/docs/reference/trouble.md, unless data was given up on purpose."
       - alert: QuorateClocksDiffer
         expr: abs(quo_node_clock_offset_seconds) > 1
         for: 5m
@@ -115,7 +115,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "deploy/docs/tls.md says how to renew certificates."
+          description: "deploy/docs/reference/tls.md says how to renew certificates."
       - alert: QuorateRefusesMap
         expr: quo_partitions_refusing_map > 0
         for: 5m

@@ -1,5 +1,5 @@
-# An example: a secure cluster of three containers on one host. deploy/docs/containers.md says how
-# to make the image and the cluster file.
+# An example: a secure cluster of three containers on one host.
+# deploy/docs/reference/containers.md says how to make the image and the cluster file.
 x-machine: &machine
   image: quorate
   pull_policy: never

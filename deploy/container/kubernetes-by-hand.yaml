@@ -1,5 +1,5 @@
 # An example: three storage nodes and two proxies, of the images that the Containerfile beside it
-# makes. deploy/docs/containers-by-hand.md says what to change before you apply this file.
+# makes. deploy/docs/reference/containers-by-hand.md says what to change before you apply this file.
 apiVersion: v1
 kind: ConfigMap
 metadata:

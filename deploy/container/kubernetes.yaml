@@ -1,5 +1,6 @@
 # An example: three pods, each with a storage node and a proxy, that join by the Secret "quorate".
-# deploy/docs/containers.md says how to make that, and what to change before you apply this file.
+# deploy/docs/reference/containers.md says how to make that, and what to change before you apply
+# this file.
 apiVersion: v1
 kind: Service
 metadata:

@@ -51,7 +51,7 @@ void quo_audit_log_finding(void *context, const struct quo_audit_finding *findin
             " replicas=\"%s\" expected=%s expected_epoch=%" PRIu32 " expected_ms_ago=%" PRIu64
             " suppressed=%" PRIu64
             " do=\"unless you have accepted a loss of data lately: see 'Answers that break a "
-            "promise' in deploy/docs/trouble.md\"",
+            "promise' in deploy/docs/reference/trouble.md\"",
             ns != NULL ? ns->name : "?", quo_log_quote(finding->key, key, sizeof key),
             finding->is_write ? "write" : "read", quo_level_name(receipt->level),
             describe_violation(finding->kind), shown, receipt->epoch,

@@ -27,7 +27,7 @@ from places import PLACES, Network, SpreadEtcd, SpreadQuorate
 from systems import BIN, HERE, ROOT, prepare
 
 NEW_KEYS = 1000000  # No measurement gets through so many.
-LEVELS_PAGE, BENCHMARK_PAGE = ROOT / "deploy/docs/zones.md", HERE / "README.md"
+LEVELS_PAGE, BENCHMARK_PAGE = ROOT / "deploy/docs/reference/zones.md", HERE / "README.md"
 Spread: typing.TypeAlias = SpreadQuorate | SpreadEtcd
 
 
@@ -139,7 +139,8 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--seconds", type=int, help="of each measurement (1 to 4, by row)")
     parser.add_argument("--timeout-ms", type=int, default=1000, help="of the namespaces (1000)")
     parser.add_argument("--report", action="store_true",
-                        help="also write the tables into README.md and deploy/docs/zones.md")
+                        help="also write the tables into README.md and "
+                             "deploy/docs/reference/zones.md")
     parser.add_argument("--folder", type=pathlib.Path, default=ROOT / "build",
                         help="on the disk to measure (build)")
     arguments = parser.parse_args(words)

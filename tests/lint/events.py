@@ -1,9 +1,9 @@
-"""deploy/docs/log.md lists every event that the programs log, with its levels, and no other."""
+"""log.md lists every event that the programs log, with its levels, and no other."""
 import re
 
 from tree import line_of
 
-LIST = "deploy/docs/log.md"
+LIST = "deploy/docs/reference/log.md"
 NAME = r"[a-z]+\.[a-z_]+"
 ROW = re.compile(rf"^\| `({NAME})` \| ([a-z, ]+) \|", re.MULTILINE)
 TEXT = re.compile(rf'"({NAME})"')

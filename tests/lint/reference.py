@@ -14,8 +14,8 @@ sys.dont_write_bytecode = True
 import api_tables
 from tree import CannotRun, Tree
 
-SETTINGS = "deploy/docs/settings.md"
-COMMANDS = "deploy/docs/command.md"
+SETTINGS = "deploy/docs/reference/settings.md"
+COMMANDS = "deploy/docs/reference/command.md"
 PROBLEMS = "api/docs/reference/retries.md"
 ROUTES = "api/docs/reference/requests.md"
 LIMITS = "api/docs/reference/limits.md"

@@ -550,22 +550,23 @@ class EventsTest(Planted):
         self.plant("api/log.c", 'void quo_f(void)\n{\n    /* "old.name" */\n'
                    '    quo_log(ok ? QUO_LOG_INFO : QUO_LOG_WARN,\n            "map.taken", "");\n'
                    '    complain("peer.down", "tls.key");\n}\n')
-        self.plant("deploy/docs/log.md", "| `map.taken` | info, warn | a | b |\n"
-                                    "| `peer.down` | error | a | b |\n")
+        self.plant("deploy/docs/reference/log.md",
+                   "| `map.taken` | info, warn | a | b |\n"
+                   "| `peer.down` | error | a | b |\n")
 
     def test_clean(self):
         self.assert_clean(events)
 
     def test_found(self):
         for rows, part in (
-                ("| `peer.down` | warn | |\n", "api/log.c:5: deploy/docs/log.md does not list the "
-                                               "event map.taken"),
+                ("| `peer.down` | warn | |\n", "api/log.c:5: deploy/docs/reference/log.md does not "
+                                               "list the event map.taken"),
                 ("| `map.taken` | info, warn | |\n", "does not list the event peer.down"),
                 ("| `map.taken` | info | |\n| `peer.down` | warn | |\n", "level info, warn"),
                 ("| `map.taken` | info | |\n| `old.name` | warn | |\n", "no program logs old.name"),
                 ("| `peer.down` | warn | |\n| `map.taken` | info, warn | |\n", "order")):
             with self.subTest(part):
-                self.assert_found(events, "deploy/docs/log.md", rows, part)
+                self.assert_found(events, "deploy/docs/reference/log.md", rows, part)
 
 
 class NewFilesTest(Planted):

@@ -57,8 +57,9 @@ void quo_program_check_public_links(const char *tls, const char *host)
 {
     if (strcmp(tls, "local") == 0)
         quo_fail("anybody who reaches this program's cluster port at %s could read and change "
-                 "everything. Set cluster.tls to \"only\", with certificates as deploy/docs/tls.md "
-                 "says, or to \"off\" if a firewall keeps strangers away",
+                 "everything. Set cluster.tls to \"only\", with certificates as "
+                 "deploy/docs/reference/tls.md says, or to \"off\" if a firewall keeps strangers "
+                 "away",
                  host);
 }
 

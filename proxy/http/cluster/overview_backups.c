@@ -47,7 +47,7 @@ void quo_troubles_add_for_backups(struct quo_troubles *troubles,
         quo_troubles_add_safe_to_stop(
             troubles,
             "%s Repeat quorate join with the newest cluster file, or give the job --copy-to: see "
-            "deploy/docs/destination.md.",
+            "deploy/docs/backup.md.",
             describe_backup_age(overview, QUO_BACKUP_DESTINATION, text));
 }
 

@@ -14,7 +14,7 @@ from hosts.packages import as_first_release, as_next_release, make_archive, make
 from manual.pages import block, commands_of, under
 from own_network import in_own_network
 
-PAGE = ROOT / "deploy" / "docs" / "by-hand.md"
+PAGE = ROOT / "deploy/docs/reference/by-hand.md"
 # Ids that the page shows for those that its commands print.
 CLUSTER = "a123456789abcdef"
 REPLICAS = ("5f2a90c1d3e47b68", "81bd04e7f6a2c935", "c07e3db9514fa826", "d95a71c8e02b463f")

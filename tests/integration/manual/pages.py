@@ -9,8 +9,15 @@ DOCS = ROOT / "deploy" / "docs"
 END = "--end-of-command--"
 
 
+def text_of(page: str) -> str:
+    """The guide's page of this name, followed by that of the reference. One may be missing."""
+    paths = [path for folder in (DOCS, DOCS / "reference") for path in folder.glob(f"{page}.md")]
+    assert paths, f"the manual has no page {page}.md"
+    return "".join(path.read_text(encoding="utf-8") for path in paths)
+
+
 def blocks_of(page, fence="sh"):
-    return re.findall(rf"(?ms)^```{fence}\n(.*?)^```$", (DOCS / f"{page}.md").read_text())
+    return re.findall(rf"(?ms)^```{fence}\n(.*?)^```$", text_of(page))
 
 
 def block(page, words, fence="sh"):
@@ -21,11 +28,13 @@ def block(page, words, fence="sh"):
 
 def inline(page, start):
     """The first command in the page's text that begins so."""
-    return re.search(rf"`({re.escape(start)}[^`]*)`", (DOCS / f"{page}.md").read_text())[1]
+    return re.search(rf"`({re.escape(start)}[^`]*)`", text_of(page))[1]
 
 
 def under(heading: str) -> str:
-    page = (ROOT / "deploy/docs/install.md").read_text(encoding="utf-8")
+    """The first block for a shell under this heading of the guide."""
+    page, = (text for path in DOCS.glob("*.md")
+             if f"\n## {heading}\n" in (text := path.read_text(encoding="utf-8")))
     return re.findall(rf"(?ms)^## {heading}\n.*?^```sh\n(.*?)^```$", page)[0]
 
 

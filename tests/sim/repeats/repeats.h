@@ -4,8 +4,8 @@
  *   repeats.c        the course of a seed: days with faults, plans and collections of deletes
  *   repeat_writes.c  the writes, and the comparison of their answers
  *
- * All times come from the manual (api/docs/retries.md and deploy/docs/settings.md), and none from
- * the product's constants. */
+ * All times come from the manual (api/docs/retries.md and deploy/docs/reference/settings.md), and
+ * none from the product's constants. */
 #ifndef QUORATE_SIM_REPEATS_H
 #define QUORATE_SIM_REPEATS_H
 

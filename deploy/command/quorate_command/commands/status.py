@@ -133,7 +133,7 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
         lines.append(printable(
             f"Not listed in the map: {', '.join(unlisted)}. Such a proxy answers 503 to the "
             "cluster's tokens while it reaches no majority. To list it, run quorate join there, "
-            "or see deploy/docs/load-balancer.md."))
+            "or see deploy/docs/reference/load-balancer.md."))
     if copies := [one["name"] for one in cluster.get("namespaces", [])
                   if one.get("closed_by") == "mirror"]:
         lines.append(printable(

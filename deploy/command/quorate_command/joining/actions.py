@@ -228,7 +228,7 @@ def renew(_: argparse.Namespace) -> int:
     file = machine.load()
     if not file:
         raise Failure("this machine has not joined with a cluster file, so renew its certificates "
-                      "as deploy/docs/by-hand.md says")
+                      "as deploy/docs/reference/by-hand.md says")
     steps.renew(services, file)
     print(f"{machine.notes.name}: {'renewed' if machine.has_changed else 'unchanged'}")
     backups.keep_going(machine, file)

@@ -65,8 +65,8 @@ def _check_files(machine: Machine, file: ClusterFile, args: argparse.Namespace) 
     for node in machine.possible_nodes:
         if node.has_data() and not node.identity("cluster"):
             raise Failure(f"{node.data} is not empty, but has no valid file IDENTITY\n  What to "
-                          "do: put that file back, as deploy/docs/trouble.md says, or empty the "
-                          "directory.")
+                          "do: put that file back, as deploy/docs/reference/trouble.md says, "
+                          "or empty the directory.")
         if node.number > 1 and node.data.is_symlink():  # Root must not write where it points.
             raise Failure(f"{node.data} is a link\n  What to do: move the data there instead.")
     if args.replace or args.proxy_only:
@@ -101,14 +101,16 @@ def _check_adoption(machine: Machine, file: ClusterFile, proxy_only: bool) -> No
     for role in machine.roles():
         if machine.setting(role, "cluster.tls") != "only":
             raise Failure("this machine was set up by hand, and allows plain links\n  What to do: "
-                          "to adopt its cluster, first encrypt them as deploy/docs/tls.md says.")
+                          "to adopt its cluster, first encrypt them as "
+                          "deploy/docs/reference/tls.md says.")
         if file.keys[0].links.certificate.strip() not in \
                 read_text(Path(machine.setting(role, "cluster.authority"))):
             raise Failure("this machine was set up by hand, with another authority than this "
                           "file's\n  What to do: make the file with quorate new --adopt.")
     if machine.setting("proxy", "access") in NO_ACCESS_FILE:
         raise Failure("this proxy lets everybody in, so joining would lock its clients out\n"
-                      "  What to do: first switch on access control: deploy/docs/access.md.")
+                      "  What to do: first switch on access control: "
+                      "deploy/docs/reference/access.md.")
     machine.notes.is_adopted, machine.notes.member = True, machine.identity("replica")
 
 

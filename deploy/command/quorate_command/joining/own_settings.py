@@ -64,5 +64,5 @@ def with_identities(access: str, file: ClusterFile) -> str:
             access = f"{access[:start.end()]}\n  {entry}{comma}{access[start.end():]}"
         else:
             raise Failure("the access file has no list of identities\n"
-                          "  What to do: correct it, as deploy/docs/access.md shows.")
+                          "  What to do: correct it, as deploy/docs/reference/access.md shows.")
     return access

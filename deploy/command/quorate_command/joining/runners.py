@@ -69,7 +69,7 @@ class Services:
             self.machine = Machine(ETC, pwd.getpwnam("quorate").pw_uid, {})
         except KeyError:
             raise Failure("there is no user quorate: install Quorate first, as "
-                          "deploy/docs/packages.md says") from None
+                          "deploy/docs/reference/packages.md says") from None
 
     def check_installed(self) -> None:
         """The services of earlier releases would ignore the settings, and start unprotected."""

@@ -21,7 +21,7 @@ KEPT = re.compile(r"^(# \w+ )?quo_counter_additions_total\b.*\n", re.M)
 METRIC = re.compile(r"\b(?:quo|quorate_node)_[a-z0-9_]+")
 ALERTS = ROOT / "deploy" / "alerts.yaml"
 DASHBOARD = ROOT / "deploy" / "dashboard.json"
-MANUAL = ROOT / "deploy" / "docs" / "metrics.md"
+MANUAL = ROOT / "deploy/docs/reference/metrics.md"
 SECTIONS = {"Proxies": "quo_", "Storage nodes": "quorate_node_", "Both programs": "process_"}
 
 

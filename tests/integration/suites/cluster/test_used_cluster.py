@@ -24,7 +24,7 @@ KEYS, VALUE_BYTES = 40, 32768
 
 def documented_commands() -> set[str]:
     """The lint `reference` keeps this page equal to what `quorate --help` offers."""
-    page = (ROOT / "deploy" / "docs" / "command.md").read_text(encoding="utf-8")
+    page = (ROOT / "deploy/docs/reference/command.md").read_text(encoding="utf-8")
     return set(re.findall(r"(?m)^(?:\*\*|\| )`quorate ([a-z-]+(?: [a-z][a-z-]*)?)", page))
 
 

@@ -45,7 +45,7 @@ class Values(unittest.TestCase):
         return process
 
     def type_section(self, heading):
-        page = (ROOT / "deploy" / "docs" / "command.md").read_text(encoding="utf-8")
+        page = (ROOT / "deploy/docs/reference/command.md").read_text(encoding="utf-8")
         examples = list(examples_of(page.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]))
         self.assertGreater(len(examples), 3)
         for example in examples:

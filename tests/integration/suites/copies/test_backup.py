@@ -13,6 +13,7 @@ import unittest
 
 from client import ROOT, new_key
 from cluster import Threads, wait_until
+from manual.pages import text_of
 from operations.backups import NAMESPACES, BackupTest
 from operations.copies import write_manifest
 from preloaded import COMMAND
@@ -105,17 +106,17 @@ class Backup(BackupTest):
                              {"value": -7})
 
         with self.subTest("the commands of the page"):
-            # Copies of a data directory are made on the machine of a node.
-            page = (ROOT / "deploy/docs/backup.md").read_text().split("\n## Copies of a data")[0]
+            page = "".join(map(text_of, ("backup", "recovery", "import")))
             page = re.sub(r"--before 2\S+", "--before 2999-01-01T00:00Z", page)
             page = page.replace("--replace", "--replace --yes")
             (self.folder / "day.csv").write_text("booking;account;amount\n1;till;9\n1;a;-9\n")
-            page += (ROOT / "deploy/docs/import.md").read_text()
             (self.folder / "deploy").symlink_to(ROOT / "deploy")
             (self.folder / "tuesday").rename(self.folder / "saturday")
             (self.folder / "monday").rename(self.folder / "sunday")
             client.delete("other")
             for block in re.findall(r"^```sh\n(.*?)^```$", page, re.M | re.S):
+                if re.search(r"cluster\.secret|rclone", block):
+                    continue  # These need machines or containers, and have tests of their own.
                 shell = self.begin(target, "sh", "-euc", f"PATH=$PWD/deploy:$PATH\n{block}")
                 self.assertEqual((shell.communicate()[1], shell.returncode), ("", 0), block)
 

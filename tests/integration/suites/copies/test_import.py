@@ -482,7 +482,7 @@ class Import(unittest.TestCase):
 
     def test_what_the_page_prints(self):
         """Its examples in one shell. Those that begin with `cat` show the files of the others."""
-        page = (ROOT / "deploy" / "docs" / "import.md").read_text(encoding="utf-8")
+        page = (ROOT / "deploy/docs/reference/import.md").read_text(encoding="utf-8")
         examples = list(examples_of(page))
         folder = self.cluster.folder / "page"
         folder.mkdir()

@@ -131,7 +131,7 @@ class Operator(ClusterTest):
         return said
 
     def test_the_recipe_of_the_manual_keeps_the_books(self) -> None:
-        page = (ROOT / "deploy/docs/backup.md").read_text().partition("## Going back before")[2]
+        page = (ROOT / "deploy/docs/recovery.md").read_text().partition("## Going back before")[2]
         go_back, book_again, *_ = re.findall(r"(?s)```sh\n(.*?)```", page)
         (self.folder / "day.csv").write_text("booking;account;amount\n1;till;9\n1;a;-9\n"
                                              "2;till;-2\n2;b;2\n")

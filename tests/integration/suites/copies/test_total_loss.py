@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration night clock
-"""A cluster moves to new machines, rotates its keys, and loses all machines. destination.md and
+"""A cluster moves to new machines, rotates its keys, and loses all machines. backup.md and
 recovery.md are typed as they stand, over real ssh. The tenth machine is the operator's computer and
 the client's. It also runs an S3 server, which tunnels bring to each machine's loopback."""
 import json
@@ -47,8 +47,7 @@ class TotalLoss(Site):
         computer.write("root/client.py", CLIENT)
         computer.write("root/.ssh/config", "StrictHostKeyChecking accept-new\nLogLevel error\n"
                        "IdentityFile /root/key\nIdentitiesOnly yes\n")
-        page = (ROOT / "deploy/docs/destination.md").read_text()
-        config = re.findall(r"(?s)```ini\n(.*?)```", page)[0]
+        config = block("backup", "[offsite]", "ini")
         computer.write("root/.config/rclone/rclone.conf", re.sub(
             "https://.*", f"http://{ADDRESS}",
             config.replace("ACCESS-KEY", USER).replace("SECRET-KEY", PASSWORD)))
@@ -94,7 +93,7 @@ class TotalLoss(Site):
                      ">shop.token")
         self.operate("quorate edit cluster.secret --name db.test; cp cluster.secret early.secret\n"
                      "cp cluster-authority.pem trusted.pem")
-        self.assertIn("undamaged", self.operate(block("destination", "quorate edit")))
+        self.assertIn("undamaged", self.operate(block("backup", "quorate edit")))
         self.assertIn("edited later",
                       self.operate("ssh root@10.0.0.1 quorate join <early.secret", fails=True))
 
@@ -150,10 +149,10 @@ class TotalLoss(Site):
         key = self.operate("cat key").replace("\n", "\\n")
         self.machines[COMPUTER].write("root/.config/rclone/rclone.conf", (
             f"[offsite]\ntype = sftp\nhost = 127.0.0.1\nuser = root\nkey_pem = {key}\n"))
-        self.operate(block("destination", "type = crypt"))
+        self.operate(block("backup", "type = crypt"))
         self.ids = {"cluster.secret": "recovered.secret", "offsite:backups": "sealed:",
                     **{f"10.0.0.{n}": f"10.0.0.{n + 6}" for n in (1, 2, 3)}}
-        self.assertIn("undamaged", self.operate(block("destination", "quorate edit")))
+        self.assertIn("undamaged", self.operate(block("backup", "quorate edit")))
         self.operate("grep -rq sha256 s3/backups")
         self.type(NEW[0], "test -d sealed; ! grep -r sha256 sealed")
 

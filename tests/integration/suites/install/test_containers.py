@@ -37,7 +37,7 @@ kubectl() {
 
 def commands_with(word: str) -> list[str]:
     """The blocks of containers-by-hand.md that have this word."""
-    page = (ROOT / "deploy" / "docs" / "containers-by-hand.md").read_text(encoding="utf-8")
+    page = (ROOT / "deploy/docs/reference/containers-by-hand.md").read_text(encoding="utf-8")
     return [block for block in re.findall(r"(?ms)^```sh\n(.*?)^```$", page) if word in block]
 
 
@@ -108,7 +108,7 @@ class Docker(unittest.TestCase):
         self.assertEqual(process.returncode, 0, (folder / "log").read_text())
 
     def test_a_laptop_reaches_the_ports_of_the_tutorial(self) -> None:
-        page = (ROOT / "deploy/docs/containers.md").read_text()
+        page = (ROOT / "deploy/docs/reference/containers.md").read_text()
         tutorial = (ROOT / "api/docs/tutorial.md").read_text()
         ports = re.findall(r"//127\.0\.0\.1:(\d+)/", tutorial)
         span = f"{min(ports)}-{max(ports)}"
@@ -117,7 +117,7 @@ class Docker(unittest.TestCase):
 
 class WithClusterFile(unittest.TestCase):
     def setUp(self) -> None:
-        page = (ROOT / "deploy/docs/containers.md").read_text().replace("\\\n", "")
+        page = (ROOT / "deploy/docs/reference/containers.md").read_text().replace("\\\n", "")
         self.made = [line.split() for line in re.findall(r"quorate new (.*)", page)]
 
     def test_compose_has_the_machines_that_the_page_names(self) -> None:

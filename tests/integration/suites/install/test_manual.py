@@ -25,7 +25,7 @@ class Blocks(unittest.TestCase):
     def test_no_block_is_left_out(self):
         typed = re.findall(r'block\("([\w-]+)", "([^"]+)"\)', "".join(
             (pathlib.Path(__file__).parents[2] / name).read_text() for name in TYPISTS))
-        for page in {path.stem for path in DOCS.glob("*.md")} - OTHER_PAGES:
+        for page in {path.stem for path in DOCS.rglob("*.md")} - OTHER_PAGES:
             known = [*NOT_TYPED, *(words for name, words in typed if name == page)]
             for text in blocks_of(page):
                 self.assertTrue(any(words in text for words in known), f"{page}.md: {text}")

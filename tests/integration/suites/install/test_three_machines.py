@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 # labels: integration long
-"""The packages, and deploy/docs/by-hand.md: every command of that page is typed, in the order in
-which it stands there, on the machines that the text before it names in bold. They have systemd of
-their own, and the packages are installed as the page says.
+"""The packages, and deploy/docs/reference/by-hand.md: every command of that page is typed, in the
+order in which it stands there, on the machines that the text before it names in bold. They have
+systemd of their own, and the packages are installed as the page says.
 """
 import unittest
 

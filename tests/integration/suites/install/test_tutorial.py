@@ -86,7 +86,8 @@ class Settings(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.folder)
-        self.map = self.write("map.json", "deploy/docs/cluster-map.md", "json", "The cluster map")
+        self.map = self.write("map.json", "deploy/docs/reference/cluster-map.md", "json",
+                              "The cluster map")
 
     def write(self, name, document, fence, heading):
         """The first block of this kind below that heading of the document, as a file."""
@@ -102,7 +103,8 @@ class Settings(unittest.TestCase):
         return run.stdout
 
     def test_of_a_proxy(self):
-        settings = self.write("proxy.conf", "deploy/docs/settings.md", "conf", "Running a proxy")
+        settings = self.write("proxy.conf", "deploy/docs/reference/settings.md", "conf",
+                              "Running a proxy")
         self.run_program("quorate-proxy", "--check", "--config", settings, "--map", self.map)
 
     def test_of_a_node(self):
@@ -111,7 +113,7 @@ class Settings(unittest.TestCase):
         replica = self.run_program("quorate-node", "--init", "--data", data, "--cluster",
                                    re.search(r'"cluster": "(\w+)"', text)[1]).strip()
         self.map.write_text(re.sub(r'"replica": "\w+"', f'"replica": "{replica}"', text, count=1))
-        settings = self.write("node.conf", "deploy/docs/settings.md", "conf",
+        settings = self.write("node.conf", "deploy/docs/reference/settings.md", "conf",
                               "Running a storage node")
         self.run_program("quorate-node", "--check", "--config", settings, "--map", self.map,
                          "--data", data)

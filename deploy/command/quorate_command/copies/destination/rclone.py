@@ -37,7 +37,7 @@ def read_destination(text: str) -> str:
     """The message does not quote the text, because a connection string may hold a password."""
     if text != "none" and (not REMOTE.fullmatch(text) or "://" in text):
         raise argparse.ArgumentTypeError("write REMOTE:PATH, with a remote that you have set up "
-                                         "with rclone config; see deploy/docs/destination.md")
+                                         "with rclone config; see deploy/docs/backup.md")
     return text
 
 
