@@ -2,6 +2,7 @@
 no other machine reaches anything."""
 import functools
 import os
+import random
 import subprocess
 import sys
 import tempfile
@@ -11,6 +12,7 @@ from typing import Any, Callable, TypeVar
 import skips
 
 LOOPBACK = "ip link set lo up\n"
+CORES_MAX = 7  # With more, quorate join would start further nodes that the case does not expect.
 _Class = TypeVar("_Class", bound=type[unittest.TestCase])
 skips.count()
 
@@ -46,9 +48,11 @@ def _run_inside(case: unittest.TestCase, setup: str, environment: dict[str, str]
     unshare = ["unshare", "--net", "--mount", *(["--map-root-user"] if os.geteuid() else [])]
     command = [sys.executable, "-B", str(sys.modules[case.__module__].__file__),
                f"{type(case).__name__}.{case._testMethodName}"]
+    cores = list(map(str, os.sched_getaffinity(0)))
+    taskset = ["taskset", "--cpu-list", ",".join(random.sample(cores, min(len(cores), CORES_MAX)))]
     with tempfile.TemporaryDirectory() as folder:
         run = subprocess.run(
-            [*unshare, "sh", "-euc", setup + 'exec "$@"', "sh", *command],
+            [*taskset, *unshare, "sh", "-euc", setup + 'exec "$@"', "sh", *command],
             env={**os.environ, **environment, "folder": folder, "QUORATE_INSIDE": "1"},
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     case.assertEqual(run.returncode, 0, run.stdout)
