@@ -10,7 +10,7 @@ import tempfile
 import unittest
 
 from client import Answer
-from cluster import ROOT, TIMEOUT_MS, ClusterTest, wait_until
+from cluster import ROOT, TIMEOUT_MS, Cluster, ClusterTest, wait_until
 from exposition import parse_metrics
 
 # Names that dashboards may use, though promtool finds fault with them.
@@ -258,6 +258,26 @@ class Metrics(ClusterTest):
         self.assertEqual(samples["quorate_node_disk_bytes"][""], usage.total)
         self.assertAlmostEqual(samples["quorate_node_disk_free_bytes"][""], usage.free,
                                delta=usage.total / 10)
+
+
+class NamedByHand(unittest.TestCase):
+    """These nodes have names like those that quorate join gives to a machine's further nodes."""
+
+    def start(self, *names: str) -> Cluster:
+        cluster = Cluster(nodes=len(names), proxy_settings='loops = 1; name = "proxy-1";')
+        for node, name in zip(cluster.nodes, names):
+            node.name = name
+        cluster.write_map(
+            proxies=[{"name": "proxy-1", "host": "127.0.0.1", "port": cluster.ports.take()}])
+        return self.enterContext(cluster)
+
+    def test_the_only_node_of_a_host_is_its_local_one(self) -> None:
+        client = self.start("db_n2").client()
+        self.assertEqual(client.request("GET", "/metrics/nodes/_local").status, 200)
+
+    def test_three_copies_are_not_reported_as_one(self) -> None:
+        cluster = self.start("db_n1", "db_n2", "db_n3")
+        self.assertIn("3 nodes are up", cluster.quorate("status", "--wait", "60"))
 
 
 if __name__ == "__main__":
