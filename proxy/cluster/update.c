@@ -357,18 +357,18 @@ static void build_on_own_map_if_in_force(void *context, const struct quo_survey_
 {
     struct quo_update *update = context;
     const struct quo_map *own = &(*update->updates->newest)->map;
-    const struct quo_votes votes = quo_map_divide_votes(update->updates->map);
-    uint32_t agreeing = 0, newest = 0;
+    bool agrees[QUO_NODES_MAX] = {};
+    uint32_t newest = 0;
 
     for (uint32_t i = 0; i < count; i++) {
         struct quo_msg_mapped mapped;
         if (!answers[i].is_there || quo_msg_mapped_decode(answers[i].body, &mapped) != QUO_OK)
             continue;
-        agreeing += mapped.epoch == own->epoch ? votes.of[answers[i].node] : 0;
+        agrees[answers[i].node] = mapped.epoch == own->epoch;
         newest = QUO_MAX(newest, mapped.epoch);
     }
     update->updates->untaken_epoch = newest != 0 && newest < own->epoch ? own->epoch : 0;
-    const bool have_most = 2 * agreeing > QUO_MACHINE_VOTE * quo_map_count_machines(own);
+    const bool have_most = quo_map_is_majority(update->updates->map, agrees);
     if (update->is_stored_invalid ? newest == own->epoch && have_most : newest >= own->epoch)
         make_and_store_next_map(update, NULL, quo_slice(NULL, 0));
     else

@@ -1,5 +1,7 @@
 #include "api/shared/map/machines.h"
 
+#include "quorate/testpoints.h"
+
 const char *quo_further_node_ending(const char *name)
 {
     const size_t len = strlen(name);
@@ -20,25 +22,6 @@ bool quo_same_machine(const struct quo_node_info *a, const struct quo_node_info 
                       (is_further(a) || is_further(b)));
 }
 
-static bool stays(const struct quo_node_info *node)
-{
-    return node->port != 0 && !node->leaving;
-}
-
-uint32_t quo_map_count_machines(const struct quo_map *map)
-{
-    uint32_t count = 0;
-
-    for (const struct quo_node_info *node = map->nodes; node < map->nodes + map->node_count;
-         node++) {
-        const struct quo_node_info *first = map->nodes;
-        while (first < node && !(stays(first) && quo_same_machine(first, node)))
-            first++;
-        count += first == node && stays(node);
-    }
-    return count;
-}
-
 /* A node that has left the map has no address, and so no machine. */
 static bool shares_vote(const struct quo_node_info *a, const struct quo_node_info *b)
 {
@@ -50,7 +33,7 @@ struct quo_votes quo_map_divide_votes(const struct quo_map *map)
     struct quo_votes votes = {};
 
     for (uint32_t i = 0; i < map->node_count; i++) {
-        if (votes.of[i] != 0 || !is_further(&map->nodes[i]))
+        if (votes.of[i] != 0 || !is_further(&map->nodes[i]) || QUO_MUTANT(VOTE_FOR_EACH_NODE))
             continue;
         uint32_t sharers[QUO_NODES_MAX], count = 0;
         for (uint32_t at = 0; at < map->node_count; at++) {
@@ -66,4 +49,36 @@ struct quo_votes quo_map_divide_votes(const struct quo_map *map)
         votes.total += votes.of[i];
     }
     return votes;
+}
+
+static uint32_t sum_staying_votes(const struct quo_map *map, const struct quo_votes *votes)
+{
+    uint32_t sum = 0;
+
+    for (uint32_t i = 0; i < map->node_count; i++)
+        sum += map->nodes[i].port != 0 && !map->nodes[i].leaving ? votes->of[i] : 0;
+    return sum;
+}
+
+/* It rounds up, because more than eight nodes may not divide a vote evenly. */
+uint32_t quo_map_count_machines(const struct quo_map *map)
+{
+    const struct quo_votes votes = quo_map_divide_votes(map);
+
+    return (sum_staying_votes(map, &votes) + QUO_MACHINE_VOTE - 1) / QUO_MACHINE_VOTE;
+}
+
+bool quo_map_has_divided_vote(const struct quo_map *map)
+{
+    return quo_map_divide_votes(map).total < QUO_MACHINE_VOTE * map->node_count;
+}
+
+bool quo_map_is_majority(const struct quo_map *map, const bool agrees[static QUO_NODES_MAX])
+{
+    const struct quo_votes votes = quo_map_divide_votes(map);
+    uint32_t agreeing = 0;
+
+    for (uint32_t i = 0; i < map->node_count; i++)
+        agreeing += agrees[i] ? votes.of[i] : 0;
+    return 2 * agreeing > sum_staying_votes(map, &votes);
 }

@@ -23,5 +23,10 @@ struct quo_votes {
     uint32_t total;
 };
 struct quo_votes quo_map_divide_votes(const struct quo_map *map);
+bool quo_map_has_divided_vote(const struct quo_map *map);
+/* Returns whether these nodes have more than half as many votes as the staying ones. */
+bool quo_map_is_majority(const struct quo_map *map, const bool agrees[static QUO_NODES_MAX]);
+
+#define QUO_PROTOCOL_MACHINES 15u /* This is the first version that divides votes (rpc.h). */
 
 #endif

@@ -86,15 +86,6 @@ bool quo_copies_should_grow(const struct quo_map *map, const struct quo_copies_c
     return machines >= QUO_COPIES && lacks_copies(map, choice, ns, machines);
 }
 
-static bool has_further_nodes(const struct quo_map *map)
-{
-    for (uint32_t i = 0; i < map->node_count; i++) {
-        if (quo_further_node_ending(map->nodes[i].name)[0] != '\0')
-            return true;
-    }
-    return false;
-}
-
 bool quo_advise_on_copies(const struct quo_map *map, const struct quo_copies_choice *choice,
                           char ret[QUO_COPIES_ADVICE_MAX])
 {
@@ -122,7 +113,7 @@ bool quo_advise_on_copies(const struct quo_map *map, const struct quo_copies_cho
         APPEND(ret, " That was chosen; quorate copies grow changes it.");
     else if (machines < QUO_COPIES)
         APPEND(ret, " For three copies, add a third %s.",
-               has_further_nodes(map) ? "machine" : "node");
+               quo_map_has_divided_vote(map) ? "machine" : "node");
     else
         APPEND(ret, " For three copies, run quorate copies grow; to decline, quorate copies keep.");
     return machines >= QUO_COPIES && !choice->is_declined;

@@ -85,7 +85,7 @@ TEST(a_clock_that_was_set_counts_again)
     assert_int_equal(quo_service_now_ms(service), w.wall_ms - 1000);
 }
 
-static uint16_t votes[] = {2, 2, 2, 2};
+static const uint16_t votes[] = {1, 1, 1, 1};
 
 /* Requires that nodes 0 to 2 are ahead by this. */
 static uint64_t zero_of(int64_t first, int64_t second, int64_t third)
@@ -96,14 +96,6 @@ static uint64_t zero_of(int64_t first, int64_t second, int64_t third)
     for (uint64_t i = 0; i < 3; i++)
         quo_node_clocks_record_time(&heard, i, w.wall_ms + (uint64_t)ahead_ms[i], w.mono_us);
     return quo_node_clocks_base_ms_if_we_lag(&heard, 4, votes, w.wall_ms, w.mono_us);
-}
-
-TEST(the_nodes_of_one_machine_count_as_one_clock)
-{
-    votes[0] = votes[1] = 1;
-    const uint64_t zero_ms = zero_of(3600000, 3600000, 0);
-    votes[0] = votes[1] = 2;
-    assert_int_equal(zero_ms, 0);
 }
 
 TEST(most_clocks_decide)

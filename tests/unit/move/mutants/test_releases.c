@@ -76,3 +76,21 @@ TEST(an_old_node_cannot_join_a_cluster_with_ledgers)
         assert_int_equal(judge_new_node(), has_ledgers ? QUO_PLAN_OLD_RELEASE : QUO_PLAN_FINE);
     }
 }
+
+static enum quo_plan_fault judge_second_node_of_machine(void)
+{
+    quo_map_copy(&next, &map);
+    small_map_add_node(&next, 4, "node-1_n2");
+    return quo_judge_releases(&map, &facts, &next, why, sizeof why);
+}
+
+TEST(no_machine_gets_a_second_node_while_an_old_release_counts_nodes)
+{
+    begin_cluster(false);
+    facts.nodes[1] = (struct quo_node_facts){.replica = 2};
+    assert_int_equal(judge_second_node_of_machine(), QUO_PLAN_FINE);
+    facts.nodes[2].protocol = QUO_PROTOCOL_OLDEST;
+    EXPECT_ONLY_WITHOUT(QUO_MUTANT_VOTES_AHEAD_OF_RELEASES,
+                        judge_second_node_of_machine() == QUO_PLAN_OLD_RELEASE);
+    assert_int_equal(judge_new_node(), QUO_PLAN_FINE);
+}
