@@ -5,6 +5,7 @@ upgraded as the manual says, while clients go on."""
 import itertools
 import pathlib
 import unittest
+from typing import Iterable
 
 import releases
 from cluster import BIN, ROOT, wait_until
@@ -32,7 +33,7 @@ threading.Thread(target=bank.work, args=[lambda one, _: delivered.add(one["payme
 bank.open("vault"), bank.open("ada")
 for number in itertools.count(1):
     assert bank.pay(str(number), "vault", "ada", 1) == -number
-    assert bank.latest("ada", 1) == [(str(number), 1)]
+    assert [entry[1:] for entry in bank.latest("ada", 1)] == [(str(number), 1)]
     assert number % 10 or bank.audit() == []
     print(number, flush=True)
     if os.path.exists("stop"):
@@ -40,6 +41,46 @@ for number in itertools.count(1):
     time.sleep(0.2)
 while len(delivered) < number:
     time.sleep(0.2)
+print("done")
+"""
+# It follows "Moving over from counters", at the step that the file `step` names. At step 0, it
+# needs only the old library. Several of these make the same payments, and repeat earlier ones.
+MOVER = """import collections, itertools, os, pathlib, random, sys, time
+from quorate import Line, Quorate, QuorateError
+q = Quorate(os.environ["URLS"].split(), token=os.environ["TOKEN"] or None, timeout=60)
+def amounts(number):
+    payer, payee = random.Random(number).sample(range(4), 2)
+    return {f"account/{payer}": -number, f"account/{payee}": number}
+def is_counter(key, step):
+    found = 0 < step < 3 and q.get_many("bank", [key], level="strong")[0]
+    return step == 0 or found and found.text != "moved"
+def pay(number, step):
+    marker = f"paid/{number}"
+    while True:
+        lines = [(Line.add if is_counter(key, step) else Line.book)("bank", key, by)
+                 for key, by in amounts(number).items()]
+        named = {"id": marker} if any(line.op == "book" for line in lines) else {}
+        try:
+            return q.transaction(lines, **named, **{"marker" if step < 3 else "old_marker": marker})
+        except QuorateError as error:
+            if error.slug != "not-a-counter":
+                raise
+for number in itertools.count(1):
+    step = int(pathlib.Path("step").read_text())
+    pay(number, step), pay(random.randint(1, number), step)
+    print(number, flush=True)
+    if step == 0 and os.path.exists("retire"):
+        sys.exit(print("done"))
+    if os.path.exists("check") and number >= int(pathlib.Path("check").read_text()):
+        break
+    time.sleep(0.1 if step else 0.5)
+wanted = collections.Counter()
+for number in range(1, number + 1):
+    pay(number, step)
+    wanted.update(amounts(number))
+for key, amount in wanted.items():
+    entries = q.statement("bank", key, limit=1000).entries
+    assert entries[-1].balance == amount and len(entries) > 1, (key, amount, entries)
 print("done")
 """
 FEED = """import assert from 'node:assert';
@@ -140,11 +181,12 @@ class WithApplications(TwoReleases):
         urls = " ".join(url.format(self.machines[number].address) for number in MACHINES)
         self.variables = (f"export URLS='{urls}' TOKEN={token} PYTHONPATH=api/examples/bank "
                           "SSL_CERT_FILE=authority.pem NODE_EXTRA_CA_CERTS=authority.pem")
-        for name, text in ("pay.py", BANK), ("post.mjs", FEED):
+        for name, text in ("pay.py", BANK), ("post.mjs", FEED), ("move.py", MOVER), ("step", "0"):
             self.machines[APPLICATIONS].write(f"root/{name}", text)
         self.type(APPLICATIONS, f"""apt install ./quorate-[0-9]*.deb ./python3-quorate*.deb
             cp -r /usr/share/doc/quorate/api .; touch authority.pem; {self.variables}
             (python3 pay.py || echo failed) >bank.log 2>&1 &
+            (python3 move.py || echo failed) >mover.log 2>&1 &
             (node post.mjs || echo failed) >feed.log 2>&1 &""")
         self.await_rounds()
         self.lay_next_release()
@@ -154,8 +196,8 @@ class WithApplications(TwoReleases):
         self.assertNotIn("\nfailed\n", f"\n{text}")
         return [line for line in text.splitlines() if line.isdigit() or line == "done"]
 
-    def await_rounds(self) -> None:
-        for name in "bank", "feed":
+    def await_rounds(self, names: Iterable[str] = ("bank", "feed", "mover")) -> None:
+        for name in names:
             goal = len(self.read_log(name)) + 5
             wait_until(lambda: len(self.read_log(name)) >= goal, 60, f"the {name} goes on")
 
@@ -173,21 +215,24 @@ class WithApplications(TwoReleases):
             wait_until(lambda: "done" in self.read_log(name), 60, f"the {name} finds its data")
             print(f"The {name} made {self.read_log(name)[-2]} rounds, and no call failed.")
         self.upgrade_library()
+        self.move_to_ledgers()
 
     def use_new_features(self) -> None:
         self.type(0, """quorate namespace add ledger --kind cas --group-depth 2
             quorate backup after
             quorate restore after --namespace bank --into ledger
-            quorate get ledger/account/ada
+            quorate get ledger/ledger/ada
             quorate put default/colour red
             quorate restore before --namespace default --replace --yes""")
         self.assertEqual(self.type(1, "quorate get default/colour"), "blue")
         self.await_rounds()
 
     def upgrade_library(self) -> None:
-        """The old bank runs on the new library, and pays nothing again."""
+        """The old bank runs on the new library, and pays nothing again. As upgrade.md says, it no
+        longer gives None as a bound."""
         paid = self.read_log("bank")[-2]
         printed = self.type(APPLICATIONS, f"""apt install ./quorate-[0-9]*.deb ./python3-*.deb
+            sed -i 's/min=None/min=-float("inf")/' api/examples/bank/bank.py
             {self.variables}; python3 -c 'import os, bank, quorate
 assert quorate.MarkerConflict
 b = bank.Bank(bank.Quorate(os.environ["URLS"].split(), token=os.environ["TOKEN"] or None))
@@ -195,6 +240,35 @@ print("vault", b.pay("1", "vault", "ada", 1), b.audit())'""")
         self.assertIn(f"vault -{paid} []", printed)
         for number in 0, APPLICATIONS:
             self.type(number, "test ! -e /usr/lib/quorate/operator")
+
+    def move_to_ledgers(self) -> None:
+        """Two programs on the new library take over from the old one. Each begins again with the
+        first payment, so the second repeats the others' payments across the move."""
+        def start(name: str) -> None:
+            self.type(APPLICATIONS, f"{self.variables}; (python3 move.py || echo failed) "
+                                    f">{name}.log 2>&1 &")
+
+        def set_file(name: str, number: int) -> None:
+            self.type(APPLICATIONS, f"echo {number} >next; mv next {name}")
+
+        self.type(APPLICATIONS, "touch retire")
+        wait_until(lambda: "done" in self.read_log("mover"), 60, "the old program ends")
+        old = len(self.read_log("mover")) - 1
+        set_file("step", 1)
+        start("first")
+        wait_until(lambda: len(self.read_log("first")) > old, 120, "it makes new payments")
+        start("second")
+        both = "first", "second"
+        self.type(0, "quorate ledger move --yes bank/account/0")
+        self.await_rounds(both)
+        self.type(0, inline("../../api/docs/reference/ledgers", "quorate ledger move") + " --yes")
+        self.await_rounds(both)
+        set_file("step", 3)
+        self.await_rounds(both)
+        set_file("check", last := len(self.read_log("first")) + 50)
+        for name in both:
+            wait_until(lambda: "done" in self.read_log(name), 120, "the balances are right")
+        print(f"Of {last} payments, the old library made {old}. Each counts once in the ledgers.")
 
     def add_data(self) -> None:
         self.type(0, """quorate status --wait 100
