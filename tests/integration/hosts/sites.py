@@ -88,11 +88,7 @@ class Site(unittest.TestCase):
             def type_there(number: int, text: str = command,
                            into: dict[int, str] = printed) -> None:
                 into[number] = self.type(number, text).strip()
-            if heading.endswith("Upgrade"):
-                for number in numbers:
-                    type_there(number)
-            else:
-                self.machines.at_once(numbers, type_there)
+            self.machines.at_once(numbers, type_there)
             if "openssl rand" in command:
                 self.ids[CLUSTER] = printed[0]
             if "--init --data /var/lib/quorate-5" in command:
@@ -151,9 +147,7 @@ class FromArchive(Site):
         shutil.copytree(make_archive(release).parent, self.first_release)
 
     def read_page(self):
-        # The first installation on a machine also names curl.
-        page = re.sub(r"apt install .* curl\n", block("packages", "useradd"), super().read_page())
-        return re.sub(r"apt install .*\n", block("packages", "daemon-reload"), page)
+        return re.sub(r"apt install .*\n", block("packages", "useradd"), super().read_page())
 
 
 class Installed(Site):

@@ -26,6 +26,16 @@ def block(page, words, fence="sh"):
     return found
 
 
+def plain_configuration(balancer: str) -> str:
+    """That of load-balancer.md, changed for plain HTTP as the page says, and with two proxies."""
+    text = block("load-balancer", ":7443", balancer)
+    for printed, plain in ((r" *#.*", ""), (r"(?m)^ *(proxy_)?ssl_.*\n", ""), (r" ssl[^;\n]*", ""),
+                           (r"\s+server (three )?10.0.0.3:7443;?", ""), ("https:", "http:"),
+                           (r"10.0.0.(\d):7443", r"10.0.0.1\1:8080"), (r"\b443\b", "80")):
+        text = re.sub(printed, plain, text)
+    return text
+
+
 def inline(page, start):
     """The first command in the page's text that begins so."""
     return re.search(rf"`({re.escape(start)}[^`]*)`", text_of(page))[1]

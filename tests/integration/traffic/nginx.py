@@ -8,7 +8,7 @@ import subprocess
 from typing import ContextManager, Iterator
 
 from cluster import Cluster, die_with_parent, wait_until
-from manual.pages import block
+from manual.pages import plain_configuration
 
 
 def compressing_nginx(cluster: Cluster) -> ContextManager[str]:
@@ -19,7 +19,7 @@ def compressing_nginx(cluster: Cluster) -> ContextManager[str]:
 def nginx(cluster: Cluster, settings: str = "", certificates: pathlib.Path | None = None) \
         -> Iterator[str]:
     """Yields its URL. With a folder of `certificates` it serves HTTPS."""
-    port, site = cluster.ports.take(), block("load-balancer", ":8080", "nginx")
+    port, site = cluster.ports.take(), plain_configuration("nginx")
     proxies = "".join(f"server 127.0.0.1:{proxy.http_port}; " for proxy in cluster.proxies)
     listen = f"listen 127.0.0.1:{port}" + (
         f" ssl; ssl_certificate {certificates}/proxy.pem; "

@@ -61,7 +61,7 @@ class Page(WithSsh):
             further_pid = "systemctl show --property MainPID quorate-node@n2"
             before = self.type(2, further_pid)
             for number in 1, 2, 3:
-                self.type(number, under("Upgrade"))
+                self.type(number, under("One machine at a time"))
             self.assertNotEqual(self.type(2, further_pid), before)
             self.renew()
             self.rotate()

@@ -13,7 +13,7 @@ import urllib.parse
 from client import Client
 from cluster import ROOT, Cluster, Threads, die_with_parent, wait_until
 from hosts.foreground import InForeground
-from manual.pages import block
+from manual.pages import block, plain_configuration
 from own_network import in_own_network
 from traffic.nginx import running_nginx
 
@@ -34,7 +34,7 @@ def running_haproxy(folder, text):
 @contextlib.contextmanager
 def haproxy(cluster):
     """Yields its URL."""
-    port, text = cluster.ports.take(), block("load-balancer", ":8080", "haproxy")
+    port, text = cluster.ports.take(), plain_configuration("haproxy")
     for printed, own in zip((" :80", " 10.0.0.11:8080", " 10.0.0.12:8080"),
                             (port, *(proxy.http_port for proxy in cluster.proxies))):
         assert printed in text, f"the manual's configuration no longer has {printed}"
@@ -158,15 +158,6 @@ class BeforeJoinedMachines(InForeground):
                 wait_until(self.is_serving, 30, "it serves")
                 self.assert_passes_the_longest_keys()
                 self.assert_forgets_followers_that_leave()
-
-    def test_the_plain_configurations_differ_only_in_tls(self):
-        def rest(port, balancer):
-            text = re.sub(r" *#.*| ssl ca-file.*", "", block("load-balancer", port, balancer))
-            return [line for line in text.splitlines()
-                    if not re.search(r"ssl|http.?://|:\d|listen \d", line)]
-
-        for balancer in "haproxy", "nginx":
-            self.assertEqual(rest(":8080", balancer), rest(":7443", balancer))
 
 
 if __name__ == "__main__":

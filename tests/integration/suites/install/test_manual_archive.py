@@ -15,6 +15,10 @@ class Installing(FromArchive):
         self.assertIn("Logs and data", self.type(3, block("packages", "quorate try")))
         self.type(3, "quorate-*/bin/quorate try stop")
         for heading, _ in self.follow_page():
+            if heading.startswith("The tutorial"):
+                for number in range(3):
+                    self.type(number, block("packages", "daemon-reload")
+                              + block("upgrade", "--may-stop").splitlines()[-1])
             if heading.startswith("Prepare"):
                 self.machines[2].switch_off()
         self.assertEqual(self.type(3, "quorate get --level all default/colour"), "blue")

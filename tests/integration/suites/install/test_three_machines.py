@@ -8,6 +8,7 @@ import unittest
 
 from cluster import wait_until
 from hosts.sites import SERVICES, Site
+from manual.pages import under
 
 
 class Page(Site):
@@ -21,15 +22,13 @@ class Page(Site):
                 self.machines[2].switch_off()
             last[heading] = printed
             everything += printed
-            if heading.startswith("5."):
-                self.lay_packages(self.next_release)
+            if heading.startswith("The tutorial"):
+                self.restore_and_upgrade()
         # curl has reported each try that came too early.
         self.assertEqual(last["4. Start"].splitlines()[-1], "ready")
         self.assertEqual(last["5. The first write, the first read"], "blue")
         self.assertRegex(last["The tutorial on these machines"],
                          r"(?m)^bank +cas .*\n.*^social +crdt ")
-        self.assertEqual(last["6. Back up and restore"].splitlines()[-1], "blue")
-        self.assertRegex(last["7. Upgrade"], "(?s)Stop nothing yet: .*may be stopped.$")
         self.assertRegex(self.type(0, "dpkg-query -W quorate-node"), r"\.1$")
         self.assertIn("node-4 takes the place of node-3", everything)
         wait_until(lambda: self.machines[0].run("quorate status")[0] == 0, 60, "all is well")
@@ -37,6 +36,15 @@ class Page(Site):
         self.run_the_copies()
         self.lose_power()
         self.purge_and_come_back()
+
+    def restore_and_upgrade(self) -> None:
+        self.type(0, "quorate backup monday; quorate del default/colour\n"
+                     "quorate restore monday --only-missing")
+        self.assertEqual(self.type(0, "quorate get default/colour"), "blue")
+        self.lay_packages(self.next_release)
+        for number in range(3):
+            said = self.type(number, under("One machine at a time"))
+        self.assertRegex(said, "(?s)Stop nothing yet: .*may be stopped.$")
 
     def look_at_one_that_is_not_set_up(self) -> None:
         self.type(2, "ls /usr/lib/quorate/command/*/commands/__pycache__/status.*.pyc")

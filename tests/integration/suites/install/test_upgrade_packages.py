@@ -10,8 +10,8 @@ from typing import Iterable
 import releases
 from cluster import BIN, ROOT, wait_until
 from hosts.packages import make_packages
-from hosts.sites import PAGE, Site
-from manual.pages import commands_of, inline
+from hosts.sites import Site
+from manual.pages import under
 from releases import OLDEST_PEER, call
 
 NO_HISTORY = releases.why_impossible(OLDEST_PEER)
@@ -138,9 +138,7 @@ class Upgrade(TwoReleases):
         self.lay_packages(self.first_release)
         next(step for step in self.follow_page() if step[0].startswith("5."))
         self.lay_next_release()
-        upgrade, = (command for heading, _, command in commands_of(PAGE.read_text())
-                    if heading.endswith("Upgrade"))
-        return upgrade
+        return under("One machine at a time")
 
     def test_every_command(self):
         upgrade = self.install_former_release()
@@ -204,8 +202,7 @@ class WithApplications(TwoReleases):
     def upgrade(self) -> None:
         self.type(0, "quorate backup before")
         for number in MACHINES:
-            self.type(number, inline("upgrade", "apt install"))
-            self.type(number, inline("upgrade", "quorate status --may-stop"))
+            self.type(number, under("One machine at a time"))
             self.await_rounds()
         build = call(BIN / "quorate-node", "--version").split()[-1]
         self.assertEqual(self.type(0, "quorate status --wait 60").count(build), 6)
