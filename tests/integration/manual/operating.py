@@ -70,12 +70,12 @@ class Guarding(Installed):
         backup = block("access", "backup.env")
         self.type(0, backup + "systemctl start quorate-backup")
         self.exported = backup.splitlines(keepends=True)[0]
-        self.assertIn("Revoked 1 token", self.type(0, block("access", "token revoke")))
+        self.assertIn("Revoked 1 token", self.type(0, block("access", "token list")))
         self.type(0, inline("access", "runuser"))
         self.type(0, inline("access", "systemctl reload"))
 
     def add_https(self):
-        self.type(0, "rm shop.header; " + block("access", "token revoke").splitlines()[0])
+        self.type(0, "rm shop.header; " + block("access", "token list").splitlines()[0])
         self.type(0, block("tls", "https.pem"))
         self.await_quorum()
         self.type(0, "echo 127.0.0.1 proxy.example.com >>/etc/hosts; "

@@ -19,6 +19,8 @@ TYPISTS = ("manual/operating.py", "hosts/sites.py", "suites/install/test_manual.
            "suites/install/test_manual_archive.py", "suites/install/test_upgrade_packages.py")
 # A machine made of namespaces has no disks, no keys for gpg, and no sources.
 NOT_TYPED = ("cryptsetup", "gpg --encrypt", "deploy/build-programs")
+# test_five_commands.py types the commands for the operator's computer.
+OVER_SSH = "ssh root@"
 
 
 class Blocks(unittest.TestCase):
@@ -26,7 +28,7 @@ class Blocks(unittest.TestCase):
         typed = re.findall(r'block\("([\w-]+)", "([^"]+)"\)', "".join(
             (pathlib.Path(__file__).parents[2] / name).read_text() for name in TYPISTS))
         for page in {path.stem for path in DOCS.rglob("*.md")} - OTHER_PAGES:
-            known = [*NOT_TYPED, *(words for name, words in typed if name == page)]
+            known = [*NOT_TYPED, OVER_SSH, *(words for name, words in typed if name == page)]
             for text in blocks_of(page):
                 self.assertTrue(any(words in text for words in known), f"{page}.md: {text}")
 
