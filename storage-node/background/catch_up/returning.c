@@ -1,5 +1,6 @@
 /* Lets partitions vote again. Each is compared with all its other replicas, and votes once it has
  * everything that they have [L2]. */
+#include "quorate/testpoints.h"
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
@@ -81,7 +82,7 @@ static bool name_refill_witnesses(struct quo_server *server, uint32_t partition)
     const uint64_t now_us = quo_mono_us(server->env);
     uint8_t equal = 0;
     bool waits = false;
-    if (!quo_fills_is_open(server, partition))
+    if (!quo_fills_is_open(server, partition) || QUO_MUTANT(REFILL_UNWITNESSED))
         return true;
     if (r->witnesses_us == 0)
         r->witnesses_us = now_us + WITNESSES_US;

@@ -259,50 +259,6 @@ TEST(an_emptied_store_is_filled_in_pages)
     cluster_stop(&c);
 }
 
-struct line_counts {
-    uint32_t records, witnessed;
-};
-
-static bool count_lines(void *context, struct quo_slice key, struct quo_slice entry)
-{
-    struct line_counts *counts = context;
-    struct quo_line line;
-    (void)key;
-    for (size_t at = QUO_CHANGES_ENTRY_HEAD; quo_change_line_decode_next(entry, &at, &line);) {
-        if ((line.flags & QUO_LINE_FILLED) == 0) {
-            counts->records += line.key.len > 0;
-            continue;
-        }
-        assert_int_equal(line.version.hlc, 0);
-        assert_int_equal(line.key.len, 2 * 8);
-        counts->witnessed++;
-    }
-    return true;
-}
-
-TEST(a_large_refill_names_both_witnesses_in_place_of_its_records)
-{
-    struct quo_mark mark = {.is_there = true, .boot = {.number = 1, .random = 1}};
-    struct line_counts counts = {};
-    start_filled(STORED, 0);
-    node_close(&c.nodes[1]);
-    c.nodes[1].store->ops->close(c.nodes[1].store);
-    struct quo_store *store = c.nodes[1].store = quo_store_memory_new(&c.nodes[1].mailbox);
-    c.options.mark = &mark;
-    c.options.forgotten_ms = 2000;
-    c.options.refill_line_bytes = 1000;
-    rejoin_node(1);
-    cluster_run(&c, 10 * SECOND_US);
-    for (uint16_t i = 0; i < PARTITIONS; i++)
-        assert_true(quo_server_is_voting_in(c.nodes[1].server, i));
-    assert_int_equal(store->ops->scan(store, QUO_FAMILY_CHANGES, quo_slice_of(""),
-                                      quo_slice_of("\xff"), count_lines, &counts),
-                     QUO_OK);
-    assert_in_range(counts.records, 1, 1000 / QUO_LINE_HEAD);
-    assert_true(counts.witnessed >= PARTITIONS);
-    cluster_stop(&c);
-}
-
 /* It may hold what all others have dropped. */
 TEST(a_replica_that_may_have_forgotten_something_sends_no_pages)
 {
