@@ -336,6 +336,14 @@ static void on_ended(void *context, const struct quo_snapshot_answer *answer)
 
 /* ---- pages ---- */
 
+static bool has_left_or_forgotten(const struct sim *sim, uint32_t epoch, uint32_t node)
+{
+    bool has_left = false;
+    for (uint32_t e = epoch; e < sim->map_count; e++)
+        has_left |= sim_map_has_node(sim, e, node) && !sim_map_has_node(sim, e + 1, node);
+    return has_left || sim->disks[node].forgot;
+}
+
 /* Returns whether plans from this epoch on may have moved a key whose former replicas have all left
  * or lost data. In a growth or beside full disks, just one of them may have had its last write. */
 static bool may_former_replicas_be_lost(const struct sim *sim, uint32_t epoch)
@@ -344,10 +352,7 @@ static bool may_former_replicas_be_lost(const struct sim *sim, uint32_t epoch)
     uint32_t lost = 0;
     bool is_one_enough = s->grows;
     for (uint32_t n = 0; n < s->nodes; n++) {
-        bool has_left = false;
-        for (uint32_t e = epoch; e < sim->map_count; e++)
-            has_left |= sim_map_has_node(sim, e, n) && !sim_map_has_node(sim, e + 1, n);
-        lost += has_left || sim->disks[n].forgot;
+        lost += has_left_or_forgotten(sim, epoch, n);
         is_one_enough |= sim->disks[n].was_full;
     }
     return epoch < sim->map_count && lost >= (is_one_enough ? 1 : s->n);
@@ -366,12 +371,14 @@ bool sim_followers_are_refills_unlisted(const struct sim *sim)
 }
 
 /* One node has to be refilled, and another one to lose its data or to leave. */
-static bool may_refill_lack_witnesses(const struct sim *sim)
+static bool may_refill_lack_witnesses(const struct sim *sim, uint32_t epoch)
 {
-    uint32_t forgot = 0;
-    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
-        forgot += sim->disks[n].forgot;
-    return sim_followers_are_refills_unlisted(sim) && forgot > (sim->map_count > 1 ? 0 : 1);
+    uint32_t refilled = 0, lost = 0;
+    for (uint32_t n = 0; n < sim->swarm.nodes; n++) {
+        refilled += sim->disks[n].forgot;
+        lost += has_left_or_forgotten(sim, epoch, n);
+    }
+    return sim_followers_are_refills_unlisted(sim) && refilled > 0 && lost > 1;
 }
 
 /* These are the reasons of api/docs/reference/changes.md, "Starting again". Plans that were over
@@ -382,7 +389,8 @@ void sim_followers_judge_too_old(struct sim *sim, struct sim_position_origin ori
     uint32_t epoch = origin.epoch;
     while (epoch > 1 && !sim_map_is_at_rest(sim, epoch))
         epoch--;
-    bool may_be = may_former_replicas_be_lost(sim, epoch) || may_refill_lack_witnesses(sim) ||
+    bool may_be = may_former_replicas_be_lost(sim, epoch) ||
+                  may_refill_lack_witnesses(sim, epoch) ||
                   (grace_us > 0 && sim->now - origin.us + ROUNDING_US > grace_us / 4 * 3);
     for (; epoch <= sim->map_count; epoch++)
         for (uint32_t n = 0; n < sim->swarm.nodes; n++)

@@ -172,9 +172,9 @@ static void lose_in_turn(struct sim *sim, const uint32_t *nodes, uint32_t count)
     follow_for(sim, PATIENCE_US, false);
     for (uint32_t n = 0; n < sim->swarm.nodes; n++)
         is_trimmed |= sim->disks[n].is_trimmed;
-    /* A later loss may have taken the witnesses of an earlier refill [Y14]. */
+    /* Nothing is being written, so a position outlives this if any replica keeps its disk [Y14]. */
     const bool lacks_witness =
-        client.is_too_old && count > 1 && sim_followers_are_refills_unlisted(sim);
+        client.is_too_old && count == sim->swarm.n && sim_followers_are_refills_unlisted(sim);
     if (!client.is_quiet && !is_trimmed && !lacks_witness && sim->swarm.grace_ms == 0)
         sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX,
                     "a position does not outlive nodes that caught up one after the other");
