@@ -3,8 +3,11 @@
 """Large namespaces are backed up and restored by ranges of partitions, in several processes. Here
 --workers makes every namespace count as large."""
 import json
+import os
+import pathlib
 import re
 import shutil
+import signal
 import threading
 import unittest
 from typing import Any, Callable
@@ -110,6 +113,29 @@ class Ranges(ChainTest):
         self.run_it(self.target, "restore", "kept")
         self.assertEqual(*([(key, value.text) for key, value in client.items("bank")]
                            for client in (self.q, self.copy)))
+
+    def test_a_backup_goes_on_after_a_worker_was_killed(self) -> None:
+        def kill_worker(request: Any) -> bool:
+            if not (span := RANGE.search(request[1])) or int(span[1]) < PARTITIONS * 0.9:
+                return False
+            if first.acquire(blocking=False):
+                children = pathlib.Path(f"/proc/{run.pid}/task/{run.pid}/children").read_text()
+                os.kill(int(children.split()[0]), signal.SIGKILL)
+            return True
+
+        self.put_keys()
+        words = "backup", "monday", "--namespace=cache", "--workers=2"
+        relay, first, read = self.relay(self.source), threading.Lock(), list[tuple[str, str]]()
+        relay.hold = kill_worker
+        with self.begin(self.source, COMMAND, *words, relay.option) as run:
+            self.assertIn("a worker process has been killed", run.communicate(timeout=120)[1])
+        self.assertEqual(run.returncode, 1)
+        self.q.delete_prefix("cache", "many/11")
+        relay.hold = lambda request: read.extend(RANGE.findall(request[1]))
+        self.run_it(self.source, *words, relay.option)
+        self.assertIn(sum(int(high) - int(low) + 1 for low, high in read),
+                      range(1, PARTITIONS // 2))
+        self.run_it(self.source, "verify", "monday", "--cluster")
 
     def test_collections_are_amended_after_a_lost_snapshot(self) -> None:
         def lose(path: str) -> str:

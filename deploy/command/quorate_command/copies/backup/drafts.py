@@ -22,7 +22,7 @@ from quorate_command.cluster.connections import Connections, SnapshotLost
 from quorate_command.cluster.wire import Document, dump, moment, now
 from quorate_command.copies.backup.increments import SETTLED, ChainBroken, ChangeReader, Tracker
 from quorate_command.copies.backup.records import PIECE_BYTES, Reader, counted, in_pieces
-from quorate_command.copies.backup.workers import choose_count, run_side_by_side
+from quorate_command.copies.backup.workers import WorkerKilled, choose_count, run_side_by_side
 from quorate_command.copies.directory.archive import (DRAFT_FILE, NOTES, Archive, Damaged,
                                                       NewArchive, hash_file, pack, write_file,
                                                       writing_to)
@@ -268,7 +268,7 @@ class Drafts:
         return self
 
     def __exit__(self, _: object, error: Optional[BaseException], __: object) -> None:
-        may_stay = isinstance(error, KeyboardInterrupt) or \
+        may_stay = isinstance(error, (KeyboardInterrupt, WorkerKilled)) or \
             error is not None and self._is_retried and not isinstance(error, NoRoom)
         for name, draft in self.of.items():
             if may_stay and self._large.get(name, True) and "position" in draft.notes and \
