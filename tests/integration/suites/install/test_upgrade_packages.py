@@ -11,7 +11,7 @@ import releases
 from cluster import BIN, ROOT, wait_until
 from hosts.packages import make_packages
 from hosts.sites import Site
-from manual.pages import under
+from manual.pages import inline, under
 from releases import OLDEST_PEER, call
 
 NO_HISTORY = releases.why_impossible(OLDEST_PEER)
