@@ -29,7 +29,7 @@ from tree import CannotRun
 STATES_MAX = 40000
 # System headers depend on the last two, and tests are compiled without them.
 COMPILER_OPTIONS = ["-Wno-unknown-warning-option", "-Wno-ignored-optimization-argument", "-O2",
-                    "-D_FORTIFY_SOURCE=3"]
+                    "-D_FORTIFY_SOURCE=2"]
 GCC_ONLY = " -fzero-init-padding-bits=unions"  # Clang refuses this option.
 KEPT_SECONDS = 14 * 24 * 3600  # of a note that nobody uses
 
