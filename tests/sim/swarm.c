@@ -1,8 +1,8 @@
 #include <inttypes.h>
 
+#include "storage-node/engine/cache/store_cached.h"
 #include "tests/sim/repeats/repeats.h"
 #include "tests/sim/shops/shops.h"
-#include "storage-node/engine/cache/store_cached.h"
 
 /* What a seed is like: not a mean of everything, but a world with some things pushed far and others
  * left out (Groce et al., "Swarm Testing", ISSTA 2012). */
