@@ -252,8 +252,9 @@ TEST(a_scan_is_whole_or_fails)
 static off_t size_of(const char *path)
 {
     int fd = open(path, O_RDONLY);
-    off_t size = lseek(fd, 0, SEEK_END);
 
+    QUO_INVARIANT(fd >= 0);
+    const off_t size = lseek(fd, 0, SEEK_END);
     close(fd);
     return size;
 }

@@ -34,12 +34,12 @@ static void reply(struct quo_server *server, uint64_t peer, uint64_t id, bool is
 {
     uint8_t body[64];
     if (!is_slice) {
-        quo_send_digested(server->transport, peer, id, answer);
+        (void)quo_send_digested(server->transport, peer, id, answer);
         return;
     }
     QUO_INVARIANT(quo_msg_digested_size(answer) <= sizeof body);
     quo_msg_digested_encode(answer, body);
-    quo_send_slice_digested(
+    (void)quo_send_slice_digested(
         server->transport, peer, id,
         &(struct quo_msg_slice_digested){quo_slice(body, quo_msg_digested_size(answer)), last});
 }

@@ -23,7 +23,7 @@ static void write_file(const char *name, const char *text)
         *end = '/';
     }
     FILE *file = fopen(path, "we");
-    assert_non_null(file);
+    QUO_INVARIANT(file != NULL);
     fprintf(file, "%s\n", text);
     assert_int_equal(fclose(file), 0);
 }

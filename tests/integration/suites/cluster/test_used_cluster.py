@@ -242,6 +242,7 @@ class Commands(UsedTest):
         for program in ("quorate-node", "quorate-proxy"):
             self.assertIn("log_level", self.run_program(program, "--example").stdout)
             self.assertIn(program, self.run_program(program, "--version").stdout)
+        self.assertRegex(self.run_program("quorate-node", "--resources").stdout, r"[1-9]\d{8}")
         # The map file is older than the cluster's map at first.
         for _ in range(2):
             self.assertIn("settings and map are valid",
