@@ -32,7 +32,7 @@ OF_NODES = {
     "allow_short_delete_grace": ("true", "false"), "collect_every_ms": (300, 86400000),
     "repair_bytes_per_second": (1 << 20, 1 << 34), "vote_wait_ms": (1000, 86400000),
     "erase_every_ms": (5000, 86400000 * 365), "reader_threads": (1, 8),
-    "compaction_threads": (1, 8)}
+    "compaction_threads": (1, 8), "shared_by": (1, 4)}
 # The first cannot change, or only by a plan. The others say where things are, or what is logged.
 FIXED = {"id", "kind", "n", "rs", "ws", "group_depth", "engine"}
 UNRELATED = re.compile(r"name|data|map|log_level|(listen|admin|cluster)_.*")

@@ -23,6 +23,7 @@ PROBLEM = {"type": "/problems/forbidden", "title": "No right", "status": 403,
            "detail": "It may \x1b[31mread.", "do": "Ask an operator.", "outcome": "not-applied"}
 
 # A node of a plan that gets partitions: without one there is nothing to wait for.
+NO_MACHINES = 200, "application/json", b'{"nodes": []}'  # A removal first reads the map.
 TAKER = {"name": "node-4", "gets": 8, "gives": 0, "holds": 4, "leaves": False}
 
 # A proxy's date, asked for by a machine whose clock says 1000 before the answer and 1005 after it.
@@ -174,14 +175,14 @@ class Command(unittest.TestCase):
     def test_a_plan_is_awaited_at_another_proxy_when_one_is_gone(self):
         plan = {"id": 7, "partitions": 8, "replicas": 3, "fewest_replicas": 3, "moving": 0,
                 "nodes": [TAKER]}
-        answers = [{**plan, "id": "x", "state": "proposed"}, {**plan, "state": "running"}, None,
-                   {**plan, "state": "ended"}]
+        answers = [{"nodes": []}, {**plan, "id": "x", "state": "proposed"},
+                   {**plan, "state": "running"}, None, {**plan, "state": "ended"}]
         self.server.answers = [answer and (200, "application/json", json.dumps(answer).encode())
                                for answer in answers]
         run = self.run_it("remove", "node-1", "--yes", "--url", self.url, "--url",
                           self.url + "/other")
         self.assertEqual(run.returncode, 0, run.stderr)
-        self.assertEqual([path for path, _ in self.server.seen[2:]],
+        self.assertEqual([path for path, _ in self.server.seen[3:]],
                          ["/v1/cluster/plans/7", "/other/v1/cluster/plans/7"])
 
     def propose(self):
@@ -244,7 +245,7 @@ class Command(unittest.TestCase):
             self.server.answers = [(200, "application/json", json.dumps(answer).encode())
                                    for answer in answers]
             self.assertIn(said, self.run_it("status").stdout)
-        self.server.answers = self.propose() + [
+        self.server.answers = [NO_MACHINES, *self.propose()] + [
             (200, "application/json", json.dumps(answer).encode())
             for answer in ({"id": 7}, {**plan, "waits": [turn]}, {**plan, "waits": [turn, gone]},
                            {**plan, "state": "ended"})]
@@ -257,7 +258,7 @@ class Command(unittest.TestCase):
         self.addCleanup(os.close, keyboard)
         self.addCleanup(os.close, terminal)
         for typed in (b"\x04", b"\n", b"no\n"):
-            self.server.answers = self.propose()
+            self.server.answers = [NO_MACHINES, *self.propose()]
             os.write(keyboard, typed)
             run = self.run_it("remove", "node-1", stdin=terminal)
             self.assertEqual((run.returncode, run.stderr), (1, ""))
@@ -274,7 +275,7 @@ class Command(unittest.TestCase):
             self.assertEqual("was stopped before" in run.stdout, status == 0)
 
     def test_a_plan_may_have_begun_when_nobody_says_so(self):
-        self.server.answers = [*self.propose(), None]
+        self.server.answers = [NO_MACHINES, *self.propose(), None]
         run = self.run_it("remove", "node-1", "--yes")
         self.assertEqual(run.returncode, 1)
         self.assertIn("closed the connection before it answered\n  The plan may have begun. Run "
