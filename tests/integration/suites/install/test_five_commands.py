@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration clock
+# labels: integration clock long
 """install.md and joining.md are typed as they stand, on machines with systemd. The fifth machine
 is the operator's computer, and the client's."""
 import contextlib

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration long
 """What a container runs: quorate run, with right and wrong cluster files, and quorate try run.
 Their ports are fixed, so they get their own network. test_five_commands.py has the services."""
 import contextlib

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration plain
+# labels: integration long
 """AsyncQuorate does all that Quorate does, never blocks its loop, and can be cancelled."""
 from __future__ import annotations
 

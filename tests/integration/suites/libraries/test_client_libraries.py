@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration plain
+# labels: integration long
 """The client libraries do what client_cases.yaml says: in Python, in Node.js and in a browser."""
 import asyncio
 import inspect
