@@ -298,7 +298,7 @@ class Deletions(Basics):
             succeeds(client.put(f"gone/{number}", b"x", "level=all", "cache"))
         succeeds(client.request("POST", "/v1/sets/social/gone:add", '{"elements": ["a"]}', JSON))
         succeeds(client.add("gone", 3, "level=all", "social"))
-        cluster.quorate("backup", cluster.folder / "base", "--chain")
+        cluster.quorate("backup", cluster.folder / "base", "--chain", "--workers=2")
 
         for path in ("timelines/social/trimmed?keep=2&", "sets/social/gone?",
                      "counters/social/gone?", "kv/cache?prefix=gone/&"):

@@ -102,6 +102,8 @@ class Backup(unittest.TestCase):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         with tarfile.open(find_archive("data", self.version)) as archive:
             archive.extractall(folder)
+        # From 0.11.0 on, the chain begins with a backup by ranges.
+        self.assertEqual(len(list(folder.glob("base/bank.*"))) > 2, self.version in after("0.10.0"))
         with Cluster(nodes=1) as cluster:
             for name in "shop", "grown":
                 cluster.quorate("namespace", "add", name, "--kind=cas")
