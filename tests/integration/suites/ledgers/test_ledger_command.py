@@ -183,8 +183,38 @@ class Bookings(LedgerTest):
         self.load(["1;ada;-60;May;", "1;bob;-40;May;", shop], *words)
         corrected = ["1;ada;-40;May;", "1;bob;-60;May;", shop]
         self.load(corrected, *words, status=3)
+        self.load(["1;ada;60;May;", "1;bob;40;May;", "1;shop;-100;May;"], *words, status=3)
         self.assertIn("is a ledger", self.load(corrected, "--markers", "paid/", status=1))
         self.assertEqual(self.balances(), {"ada": -60, "bob": -40, "shop": 100})
+
+    def test_an_id_is_recognised_with_other_signs_or_zeros_even_once_it_is_filed(self) -> None:
+        def rows(name: str, by: int, memo: str = "") -> list[str]:
+            return [f"{name};ada;{-by};May;{memo}", f"{name};bob;{by};May;{memo}"]
+
+        for journal, first in ("none", 1), (f"{self.prefix}journal", 4):
+            words, filed, latest = ("--ledgers", "--journal", journal), first, first + 2
+            # The long text fills the head, so only the last of these ids stays there.
+            paid = [*rows(f"00{filed}", 5), *rows(f"00{first + 1}", 5, 1024 * "x"),
+                    *rows(f"00{latest}", 5)]
+            self.load(paid, *words)
+            for number in filed, latest:
+                self.assertIn(f"line 4: {number} seems to be the booking 00{number}", self.load(
+                    rows("new", 1) + rows(str(number), 5, "changed"), *words, status=1))
+                self.load(rows(f"00{number}", -5), *words, status=3)
+            self.assertIn("have paid: 3 bookings", self.load(paid, *words))
+        self.assertIn("0001 seems to be", self.load(
+            rows("0001", 5), "--ledgers", "--journal", "none", status=1))
+        self.load(rows("7", 5), *words)
+        self.assertEqual(self.balances(), {"ada": -35, "bob": 35, "journal": 0})
+
+    def test_an_account_that_has_lost_its_zeros_pays_nothing_again(self) -> None:
+        words, changed = ("--ledgers", "--journal", "none"), ["1;7;-5;May;", "1;shop;5;May;"]
+        self.load(["1;007;-5;May;", "1;shop;5;May;"], *words)
+        self.assertIn(f"seems to be the ledger {self.prefix}007",
+                      self.load(changed, *words, status=1))
+        self.assertEqual(self.balances(), {"007": -5, "shop": 5})
+        self.load(changed, *words, "--allow-recount")
+        self.assertIn("have paid: 1 booking", self.load(changed, *words))
 
     def test_a_refused_booking_is_made_once_its_cause_is_gone(self) -> None:
         words = "--ledgers", "--journal", "none", "--text", "memo"
