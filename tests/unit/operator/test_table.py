@@ -163,6 +163,15 @@ class Tables(unittest.TestCase):
         noted = PLAIN + "Source: the warehouse,,\n"
         self.refused(noted, "line 4: it has nothing but 'Source: the warehouse'", "--all-rows")
         self.assertEqual(len(read(noted, all_rows=True)), 3)
+        for row, said in (("Total,,13.5", "the sum"), ("Total for tea:,,1.5", "the sum"),
+                          ("Sub-total May,,1.5", "the sum"), ("a-1 Total,,1.5", "the sum"),
+                          ("Zwischensumme,,1.5", "the sum"), ("---,----,-----", "a line"),
+                          (":--,:-:,--:", "a line"), ("===,,=====", "a line")):
+            table = PLAIN.replace("007", f"{row}\n007")
+            self.refused(table, "line 3: ", f"looks like {said}", "--all-rows")
+            self.assertEqual(len(read(table, all_rows=True)), 3)
+        for key in "Total Recall", "Dim Sum", "summer", "-":
+            self.assertIn(key, read(PLAIN.replace("a-1", key)))
         notes = "user,note\nada,\nbob,x\n"
         self.assertEqual(read(notes, names_line=1)["ada"], {"note": ""})
         self.refused(notes + "```\n", "line 4: it has nothing but '```'", names_line=1)
