@@ -115,8 +115,9 @@ class Operator(ClusterTest):
         self.assertEqual(run.returncode, 0, run.stdout)
         return run.stdout
 
-    def answer(self, text: bytes, *words: Any) -> str:
-        """Answers the question in a way that changes nothing. Returns all that was said."""
+    def answer(self, text: bytes, *words: Any, meanwhile: Callable[[], object] = lambda: None,
+               status: int = 1) -> str:
+        """Types the answers once the first question is open. Returns all that was said."""
         near, far = pty.openpty()
         self.addCleanup(os.close, near)
         self.addCleanup(os.close, far)
@@ -125,9 +126,10 @@ class Operator(ClusterTest):
             said = ""
             while "[y/N]" not in said and run.stdout and (letter := run.stdout.read(1)):
                 said += letter
+            meanwhile()
             os.write(near, text)
             said += run.communicate()[0]
-        self.assertEqual(run.returncode, 1, said)
+        self.assertEqual(run.returncode, status, said)
         return said
 
     def test_the_recipe_of_the_manual_keeps_the_books(self) -> None:
@@ -162,6 +164,27 @@ class Operator(ClusterTest):
         max(self.saved.glob("*Z/default.ndjson.gz")).write_bytes(b"")
         self.assertIn("in doubt", self.quorate("restore", self.saved, "--replace", "-y", status=1))
         self.assertEqual([self.client.get(key).body for key in ("changed", "added")], [b"new"] * 2)
+
+    def test_it_asks_again_only_if_clients_have_written_during_the_question(self) -> None:
+        def put(value: bytes) -> None:
+            self.assertLess(self.client.put("asked", value).status, 300)
+
+        put(b"saved")
+        self.quorate("backup", self.saved, "--namespace=default", "--namespace=social")
+        put(b"counted")
+        # No type of data may read differently the second time.
+        client = self.enterContext(quorate.Quorate(f"http://127.0.0.1:{self.proxy.http_port}"))
+        client.put("social", "brief", "x", ttl=3600)
+        client.append("social", "posts", "x")
+        client.add_elements("social", "friends", ["ada", "bob"])
+        client.add("social", "likes", 1)
+        # The counts stay the same, because the key differed already.
+        self.answer(b"y\nn\n", meanwhile=lambda: put(b"unseen"))
+        self.assertEqual(self.client.get("asked").body, b"unseen")
+        for questions, meanwhile in (1, lambda: None), (2, lambda: put(b"unseen")):
+            said = self.answer(b"y\ny\n", meanwhile=meanwhile, status=0)
+            self.assertEqual(said.count("[y/N]"), questions, said)
+            self.assertEqual(self.client.get("asked").body, b"saved")
 
     def test_a_quota_stops_it_before_the_first_delete_or_not_at_all(self) -> None:
         self.quorate("namespace", "add", "shop", "--kind=cas")

@@ -37,20 +37,21 @@ class Sizes(NamedTuple):
 
 
 class Replacement:
-    """It is about one prefix of a namespace. `counts` has the differences by their side."""
+    """It is about one prefix of a namespace. `counts` has the differences by their side.
+    Within one process, `fingerprint` tells whether two comparisons have read the same data."""
 
     def __init__(self, connections: Connections, namespace: Document, contents: Contents,
                  database: sqlite3.Connection) -> None:
         self._connections, self.namespace, self._contents = connections, namespace, contents
         self._name, self._database = namespace["name"], database
         self._deletes, self._writes = Index(database), Index(database)
-        self.was_empty = False
+        self.was_empty, self.fingerprint = False, 0
         self.counts = Counter[Optional[int]]()
 
     def compare(self, exists: bool) -> None:
         """Reads all of the backup, and so proves it whole before anything is deleted. A namespace
         that does not exist yet counts as empty."""
-        there = filter(None, self._read_cluster() if exists else [])
+        there = map(self._note_block, filter(None, self._read_cluster() if exists else []))
         if (first := next(there, None)) is None:
             self.was_empty = True
             self.counts[IN_BACKUP] = sum(
@@ -60,6 +61,13 @@ class Replacement:
         for subject, side in self._find_differences(chain([first], there)):
             self.counts[side] += 1
             (self._deletes if side == IN_CLUSTER else self._writes).add([subject])
+
+    def _note_block(self, block: bytes) -> bytes:
+        """A counter's line ends with an Idempotency-Key that is new in each reading."""
+        self.fingerprint += sum(
+            hash(line.rpartition(b",")[0] if line.startswith(b'{"op":"add",') else line)
+            for line in block.splitlines())
+        return block
 
     def describe(self) -> str:
         prefix = printable(self._contents.prefix.decode(errors="backslashreplace"))
