@@ -53,6 +53,7 @@ class Copies(BackupTest):
         pay(self.client, EARLY)
         self.bank.quorate("backup", self.backup, "--namespace", "bank")
         pay(self.client, ALL)
+        self.assert_refused("the ledger '", "restore", self.backup)
         self.client.put("name", b"new")
         for says, *words in (("--merge would mix", "--merge"),
                              ("--only-missing would mix", "--only-missing"),

@@ -6,6 +6,7 @@ import sqlite3
 from typing import Any, Callable, Dict, Iterable, Iterator, List, NamedTuple, Optional, Tuple
 
 from quorate_command.cluster.client import Failure, printable
+from quorate_command.cluster.ledgers import head_of, show_name
 from quorate_command.cluster.wire import dump, text_or_base64
 from quorate_command.tables.lines import body_of, key_of
 
@@ -26,6 +27,8 @@ class Subject(NamedTuple):
     member: str = ""
 
     def __str__(self) -> str:
+        if self.kind == KEY and (head := head_of(self.name)):
+            return "a part of " * (head != self.name) + f"the ledger '{show_name(head)}'"
         whole = f"the {NOUNS[self.kind]} '{self.name.decode(errors='backslashreplace')}'"
         part = "entry" if self.kind == TIMELINE else "element"
         return printable(f"the {part} '{self.member}' of {whole}" if self.member else whole)
