@@ -148,6 +148,11 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
     except Refused as refused:
         if is_file_new and not refused.is_in_doubt:
             os.remove(path)
+        # The proxy's advice is to make a new token, which is what the user has tried.
+        cause = printable(refused.problem.get("detail", ""))
+        if path is not None and not is_file_new and cause.startswith("A token given for "):
+            raise Failure(f"{printable(path)} exists, so its token was sent instead of a new one. "
+                          f"{cause}\n  What to do: name a new file with --token-file.") from None
         raise Failure(str(refused).replace("In line 1: ", "")) from None  # the user wrote no file
     if path is None:
         print(token, flush=True)

@@ -71,6 +71,8 @@ class Tokens(TokensTest):
         for token, why in ((old, "has been revoked"), (new, "other rights")):
             self.assertIn(why, self.post(ADMIN, identity("shop", "", token)).problem["detail"])
         self.assertIn("no token", self.quorate("token", "revoke", "admin", status=1).stderr)
+        self.assertIn("shop.header exists", self.quorate(
+            "token", "add", "till", "--watch", "--token-file", file, status=1).stderr)
         file.unlink()
         self.add("no name", "--watch", "--token-file", file, status=1)
         self.assertFalse(file.exists())
