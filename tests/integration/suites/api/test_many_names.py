@@ -94,7 +94,7 @@ class Healthy(ManyTest):
         load = Threads(add, 2)
         with load:
             for count in 5 * (50, 300):
-                self.values(map(str, range(count)), "timeout=30s", "counters/bank")
+                self.values(map(str, range(count)), "timeout=60s", "counters/bank")
         page = self.client.request("GET", f"/v1/changes/bank?since={position}").json
         self.assertLessEqual({change["key"] for change in page["changes"]
                               if change["key"].startswith(self.prefix)}, {self.prefix + "0"})

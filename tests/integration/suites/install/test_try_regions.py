@@ -85,6 +85,22 @@ class FarApart(RegionsTest):
         self.assert_follows([self.serve(FEED, 0), self.serve(FEED, 1)],
                             "/profile?user=feed_{}&text={}", '"{}"')
 
+    def test_a_distant_multi_get_holds_all_names_in_its_first_convoy(self) -> None:
+        """Its timeout has forty round trips, which may be too few for a second convoy."""
+        def read(number: int) -> None:
+            """One of these values expires between the two looks."""
+            ask(port, "PUT", f"/v1/kv/bank/brief/{number}?ttl={(2 + number) * TRIP_MS // 2}ms", "1")
+            self.assertEqual(ask(port, "POST", f"/v1/kv/bank:get?timeout={40 * TRIP_MS}ms",
+                                 f'{{"names": ["quiet/{number}", "brief/{number}"]}}').status, 200)
+
+        def has_held_a_quiet_key() -> bool:
+            in_threads(read, 8)
+            return b'"quiet' in ask(port, "GET", f"/v1/changes/bank?since={position}").body
+
+        port = self.start.port
+        position = json.loads(ask(port, "GET", "/v1/changes/bank?since=now").body)["position"]
+        self.assertTrue(any(has_held_a_quiet_key() for _ in range(4)))
+
     @unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
     def test_the_page_measures_stale_reads(self) -> None:
         tab = browser.Browser()
