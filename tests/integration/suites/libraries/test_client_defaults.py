@@ -182,6 +182,26 @@ class Python(ClusterTest):
         self.relay.plan([])
         return mock.patch.object(self.relay, "take_fault", take_fault)
 
+    def test_a_transact_for_asyncio_commits_no_half(self):
+        async def step(draft):
+            await draft.get("bank", self.prefix + "other")
+
+        async def work(draft):
+            draft.write(line)
+            tasks.append(asyncio.create_task(step(draft)))
+
+        async def run():
+            async with quorate.AsyncQuorate(self.relay.url) as q:
+                with self.assertRaisesRegex(TypeError, "await its tasks"):
+                    await q.transact(work)
+                await asyncio.gather(*tasks)
+                late = (await q.transact(lambda draft: draft)).value
+                self.assertRaisesRegex(TypeError, "is lost", late.write, line)
+                with self.assertRaises(quorate.NotFound):
+                    await q.get("bank", self.prefix)
+        line, tasks = quorate.Line.put("bank", self.prefix, "half"), []
+        asyncio.run(run())
+
     def test_what_is_native_to_the_language(self) -> None:
         minute, at = datetime.timedelta(minutes=1), ("bank", self.prefix)
         q = self.enterContext(quorate.Quorate(self.relay.url, timeout=minute))
