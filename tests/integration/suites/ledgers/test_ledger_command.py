@@ -11,6 +11,8 @@ from typing import Any
 from client import Client
 from cluster import PATIENCE, ClusterTest, Threads, wait_until
 from operations.command import begin_command
+from security.access import identity
+from security.guarded import GuardedCluster, GuardedTest, write_access
 from traffic.payments import book, pay, read_amounts, read_entries, transact
 
 BOOKINGS = ["1;ada;-50;May;rent", "1;bob;30;May;from ada", "1;bob;20;May;heating",
@@ -216,6 +218,25 @@ class Bookings(LedgerTest):
         self.load(changed, *words, "--allow-recount")
         self.assertIn("have paid: 1 booking", self.load(changed, *words))
 
+    def test_lost_zeros_are_found_in_a_joined_key_and_behind_a_busy_ledger(self) -> None:
+        def rows(name: Any, payer: str) -> list[str]:
+            return [f"{name};{payer};-1;May;{600 * 'x'}", f"{name};shop;1;May;"]
+
+        words = "--ledgers", "--journal", "none", "--key-column", "month", "--text", "memo"
+        self.load([row for name in range(110) for row in rows(name, "0")] + rows("a", "00001")
+                  + rows("b", "077"), *words)
+        self.assertIn(f"seems to be the ledger {self.prefix}077/May",
+                      self.load(rows("b", "77"), *words, status=1))
+        self.load(rows("b", "78"), *words)
+        self.assertEqual(self.balances()["shop/May"], 113)
+
+    def test_the_id_of_a_payee_does_not_stop_another_payer(self) -> None:
+        words = "--ledgers", "--journal", "none"
+        self.load(["1;ada;-50;May;", "1;bob;50;May;"], *words)
+        self.load(["1;bob;-7;May;", "1;ada;7;May;"], *words)
+        self.load(["01;kim;-3;May;", "01;ada;3;May;"], *words)
+        self.assertEqual(self.balances(), {"ada": -40, "bob": 43, "kim": -3})
+
     def test_a_refused_booking_is_made_once_its_cause_is_gone(self) -> None:
         words = "--ledgers", "--journal", "none", "--text", "memo"
         transact(self.client, [book(f"{self.prefix}eve", 2**63 - 1)])
@@ -234,6 +255,18 @@ class Bookings(LedgerTest):
         for _ in "once", "twice":
             self.assertIn("markers exist: 1 booking", self.load(BOOKINGS, *words, *markers))
         self.assertEqual(read_amounts(self.client, f"{self.prefix}bob"), [50, -5])
+
+
+class Rights(GuardedTest):
+    def test_a_token_for_single_accounts_imports_their_bookings(self) -> None:
+        cluster = GuardedCluster(nodes=1)
+        write_access(cluster.proxies[0],
+                     identity("till", 'write = [ "bank/1001", "bank/007" ];', "till" * 8))
+        self.begin(cluster)
+        (file := cluster.folder / "bookings.csv").write_text("id;to;by\n1;1001;-5\n1;007;5\n")
+        self.quorate("import", "bank", file, "--key-column", "to", "--add", "by", "--together",
+                     "id", "--ledgers", "--journal", "none", token="till" * 8)
+        self.assertIn("bank/007\t5", self.quorate("ledger", "list", "bank").stdout)
 
 
 if __name__ == "__main__":
