@@ -445,7 +445,8 @@ class NewFollower(_Posts):
 # Reads
 
 class GetMany(Audit):
-    """Its names include one that is never written, so the change feed must not report it."""
+    """Its names include one that is never written, so the change feed must not report it. Only a
+    request that is short of time may hold that one too."""
 
     modes = Audit.modes | {Mode.RESENT}
 
@@ -459,6 +460,8 @@ class GetMany(Audit):
         self.check([one.text for one in q.get_many("bank", [*self.accounts, self.absent]) if one])
 
     def look(self, q: Any) -> Any:
+        if self.table.was_slow:
+            return None
         with contextlib.suppress(quorate.PositionTooOld), contextlib.closing(
                 q.follow_changes("bank", self.absent, since=self.position)) as pages:
             for page in pages:

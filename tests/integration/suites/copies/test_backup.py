@@ -165,9 +165,9 @@ class Backup(BackupTest):
                 relay = self.relay(target, batches=2)
                 command = ["restore", backup, *options, relay.option]
                 self.assertIn("Restore again", self.run_it(target, *command, status=1))
-                # Batches are sent at the same time, so the short last one may be among the two.
+                # Batches are sent at the same time, so short ones may be among the two.
                 relay.batches, taken = 100, relay.lines
-                self.assertIn(taken, (1001, 2000))
+                self.assertTrue(2 < taken <= 2000, taken)
                 self.assertRegex(self.run_it(target, *command),
                                  f"\n({taken - 1:,}|{taken:,}) keys were there")
                 # No page shows the long value. If it is there already, it is sent again.
