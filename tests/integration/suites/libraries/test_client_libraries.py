@@ -39,15 +39,20 @@ class Python(Suite, ClusterTest):
                                       f"quorate_{release}")
         for name in old.__all__:
             before, now = getattr(old, name), getattr(quorate, name)
+            if inspect.isfunction(before):
+                self.assert_parameters_fit(before, now)
+                continue
             self.assertEqual([base.__name__ for base in now.__mro__],
                              [base.__name__ for base in before.__mro__])
             for member, function in inspect.getmembers(before, inspect.isfunction):
                 # The upgrade page has a step for `transfer`.
                 if member == "__init__" or (member[0] != "_" and member != "transfer"):
-                    were, are = ({one.name: one.kind for one in inspect.signature(f).parameters
-                                  .values()} for f in (function, getattr(now, member)))
-                    self.assertEqual([one for one in are.items() if one[0] in were],
-                                     list(were.items()))
+                    self.assert_parameters_fit(function, getattr(now, member))
+
+    def assert_parameters_fit(self, before, now):
+        were, are = ({one.name: one.kind for one in inspect.signature(f).parameters.values()}
+                     for f in (before, now))
+        self.assertEqual([one for one in are.items() if one[0] in were], list(were.items()))
 
     def test_a_read_of_the_namespaces_that_is_stuck_stops_no_other_call(self):
         sums = []
