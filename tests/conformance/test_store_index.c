@@ -296,7 +296,13 @@ TEST(moved_and_shrunk_records_give_their_space_back)
     const uint64_t before = read_figures().table_bytes;
     TURN_UNTIL(is_indexed() && read_figures().outdated_bytes < MIB / 4);
     TURN_UNTIL(read_figures().table_bytes < before + before / 8);
+    /* Garbage is counted before its batch is committed, and with a look every 10 ms a compaction
+     * could overtake that commit. */
+    close_store();
+    open_store(PATIENCE_S * 1000);
     write_keys(0, KEYS, STATE(2, PLAIN));
+    close_store();
+    open_store(10);
     TURN_UNTIL(read_figures().table_bytes < before / 4);
     expect_whole_and_tidy();
 }
