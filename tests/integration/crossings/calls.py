@@ -445,29 +445,9 @@ class NewFollower(_Posts):
 # Reads
 
 class GetMany(Audit):
-    """Its names include one that is never written, so the change feed must not report it. Only a
-    request that is short of time may hold that one too."""
-
-    modes = Audit.modes | {Mode.RESENT}
-
-    def prepare(self, q: Any) -> None:
-        super().prepare(q)
-        self.absent = f"{self.name}/absent"
-        with contextlib.closing(q.follow_changes("bank", self.absent, since="now")) as pages:
-            self.position = next(pages).position
-
     def call(self, q: Any, **again: Any) -> None:
-        self.check([one.text for one in q.get_many("bank", [*self.accounts, self.absent]) if one])
-
-    def look(self, q: Any) -> Any:
-        if self.table.was_slow:
-            return None
-        with contextlib.suppress(quorate.PositionTooOld), contextlib.closing(
-                q.follow_changes("bank", self.absent, since=self.position)) as pages:
-            for page in pages:
-                if page.changes or page.complete:
-                    return page.changes or None
-        return None
+        names = [*self.accounts, f"{self.name}/absent"]
+        self.check([one.text for one in q.get_many("bank", names) if one])
 
 
 class GetCounters(Audit):

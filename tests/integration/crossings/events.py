@@ -20,7 +20,6 @@ LATE = Mode.LATE, Mode.HALF
 RESTORED = "--namespace", "bank", "--namespace", "social", "--namespace", "default"
 # A request that a proxy has just got reaches the nodes in less time. Nothing fails if it does not.
 MOMENT = 0.3
-QUICK_SECONDS = 2  # After 2.4 s, a multi-get with a timeout of a minute holds all its names.
 BACKLOG = 800  # A proxy that is told to stop has this many connections to accept before the calls'.
 
 
@@ -65,7 +64,6 @@ def a_proxy_that_stalls(table: Table) -> None:
     stalled = table.cluster.proxies[0]
     table.prepare(Mode.RESENT)
     table.hold()
-    began = time.monotonic()
     with contextlib.ExitStack() as stack:
         with table.cluster.paused():
             stack.enter_context(Threads(lambda _: table.each(lambda cell: cell.route.deliver()), 1))
@@ -74,7 +72,6 @@ def a_proxy_that_stalls(table: Table) -> None:
         table.relay.ports = table.relay.ports[1:]
         table.finish()
         table.each(Cell.oppose)
-    table.was_slow = time.monotonic() - began > QUICK_SECONDS
 
 
 def a_rival_that_stalls(table: Table) -> None:

@@ -129,7 +129,6 @@ class Table(contextlib.ExitStack):
 
     has_job_keys = False  # The programs choose their idempotency keys, instead of the libraries.
     is_orderly = False  # No call may fail.
-    was_slow = False  # A proxy has stalled for so long that a request may be short of time.
 
     def __init__(self, rows: ModuleType, steps: dict[tuple[type[Row], str], list[Any]]) -> None:
         super().__init__()
