@@ -152,6 +152,10 @@ static inline void damage_table(enum quo_family family, uint32_t nth, uint64_t o
     struct quo_table_facts facts;
     char name[32] = "";
 
+    if (directory < 0) {
+        fail_msg("the store's folder cannot be opened");
+        return;
+    }
     open_bare();
     const rocksdb_livefiles_t *files = rocksdb_livefiles(bare.db);
     for (int i = 0, met = 0; i < rocksdb_livefiles_count(files); i++)
@@ -161,10 +165,6 @@ static inline void damage_table(enum quo_family family, uint32_t nth, uint64_t o
             snprintf(name, sizeof name, "%s", rocksdb_livefiles_name(files, i) + 1);
     rocksdb_livefiles_destroy(files);
     quo_database_free(&bare);
-    if (directory < 0) {
-        fail_msg("the store's folder cannot be opened");
-        return;
-    }
     if (name[0] != '\0') {
         const int fd = openat(directory, name, O_WRONLY);
         assert_true(quo_table_read_metadata(directory, name, &facts));

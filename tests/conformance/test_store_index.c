@@ -296,8 +296,8 @@ TEST(moved_and_shrunk_records_give_their_space_back)
     const uint64_t before = read_figures().table_bytes;
     TURN_UNTIL(is_indexed() && read_figures().outdated_bytes < MIB / 4);
     TURN_UNTIL(read_figures().table_bytes < before + before / 8);
-    /* Garbage is counted before its batch is committed, and with a look every 10 ms a compaction
-     * could overtake that commit. */
+    /* Garbage is counted before its batch is committed, so a reclaimer that checks every 10 ms
+     * could compact too early. This write therefore gets one that hardly ever checks. */
     close_store();
     open_store(PATIENCE_S * 1000);
     write_keys(0, KEYS, STATE(2, PLAIN));
