@@ -26,7 +26,7 @@ import large_costs
 import large_mending
 import machine
 from goals import Goal, judge
-from large_site import Site, file_reads, key, proc_number, wait_for
+from large_site import VALUE_BYTES, Site, file_reads, key, proc_number, wait_for
 from systems import ROOT, prepare
 
 Figures = dict[str, float]
@@ -38,8 +38,9 @@ MISSED = 300000  # writes during an outage
 # of short timelines.
 MIXED = "increment", "trickle", "outage", "listing", "follower", "costs", "etcd", "index"
 NODE_MIB = 512  # as deploy/docs/sizing.md says
-# These caches make new keys cheaper to write, and have no effect on the tables.
-FILL_SETTINGS = f"cache_bytes = {256 << 20}; record_cache_bytes = 0;"
+# This memory makes new keys cheaper to write.
+FILL_SETTINGS = (f"cache_bytes = {512 << 20}; record_cache_bytes = 0; "
+                 f"write_buffer_bytes = {256 << 20}; disk_reserve_bytes = {512 << 20};")
 FILL_ROUNDS = 4  # Each adds one entry to every timeline.
 FILL_ATTEMPTS = 20  # A stall of the machine should not waste half an hour of filling.
 
@@ -386,6 +387,9 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--sizes", type=int, nargs=2, default=[500000, 5000000],
                         metavar=("SMALL", "LARGE"), help="numbers of keys (500000 5000000)")
     parser.add_argument("--size", choices=("small", "large"), help="measure only this one")
+    parser.add_argument("--value-bytes", type=int, nargs=2, default=VALUE_BYTES,
+                        metavar=("LEAST", "MOST"),
+                        help="of a value (100 1000); each choice needs its own --keep and --json")
     parser.add_argument("--only", nargs="+", choices=SCENARIOS, metavar="SCENARIO",
                         default=[name for name in SCENARIOS if name != "backup"],
                         help=f"of {', '.join(SCENARIOS)}; restore and verify include backup (all)")
@@ -403,6 +407,8 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     arguments = parser.parse_args(words)
     if not 100 <= arguments.sizes[0] < arguments.sizes[1]:
         parser.error("--sizes: the first must be at least 100, and the second larger")
+    if not 1 <= arguments.value_bytes[0] <= arguments.value_bytes[1] <= 1000:
+        parser.error("--value-bytes: both must be from 1 to 1000, and the second not smaller")
     return arguments
 
 
@@ -483,6 +489,7 @@ class Run:
 
 def main(words: list[str]) -> int:
     arguments = parse_arguments(words)
+    VALUE_BYTES[:] = arguments.value_bytes
     prepare()
     run = Run(arguments.json, dict(zip(("small", "large"), arguments.sizes)))
     arguments.folder.mkdir(exist_ok=True)

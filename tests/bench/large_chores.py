@@ -14,7 +14,7 @@ import time
 import typing
 
 import large_mending
-from large_site import Site, wait_for
+from large_site import Process, Site, wait_for
 from systems import quorate_cluster
 
 ACCOUNTS, BALANCE, TRANSFERS_A_SECOND = 100, 1000, 50
@@ -44,6 +44,7 @@ class Chores:
     def note_time(self, what: str, began: float, count: int) -> None:
         self.figures[f"chores, {what}, s"] = seconds = time.monotonic() - began
         self.figures[f"chores, {what}, keys a second"] = count / seconds
+        print(f"{self.site.keys:,} keys: {what} took {seconds:,.0f} s", flush=True)
 
     def operate(self, what: str, site: Site, count: int, *words: object,
                 meanwhile: typing.Callable[[], None] = lambda: None) -> str:
@@ -84,6 +85,7 @@ class Chores:
     def replace(self) -> None:
         dead, new = self.site.nodes[2], self.site.start_waiting_node(len(self.site.nodes) + 1)
         dead.kill()
+        shutil.rmtree(dead.data)
         began = time.monotonic()
         self.site.operate("replace", dead.name, f"{new.name}=127.0.0.1:{new.port}", "--yes")
         self.note_time("replace", began, self.site.keys)
@@ -105,6 +107,13 @@ class Chores:
         assert all("changes" in one for one in entries), "the chain has ended"
         self.figures["chores, changes after the refill"] = sum(one["changes"] for one in entries)
 
+    def lose_cluster(self) -> None:
+        """The restore gets its cores and its room on the disk."""
+        for process in filter(Process.is_running, reversed(self.site.processes())):
+            process.terminate()
+        for node in self.site.nodes:
+            shutil.rmtree(node.data, ignore_errors=True)
+
 
 def measure(site: Site) -> dict[str, float]:
     def transfer(_: int) -> None:
@@ -119,6 +128,7 @@ def measure(site: Site) -> dict[str, float]:
     large_mending.settle(site)
     with (bank := quorate_cluster.Threads(transfer, 1)):
         chores.keep_chain()
+    chores.lose_cluster()
     with Site() as second:
         chores.operate("restore", second, site.keys, "restore", site.folder / "third")
         assert add_up(second) == ACCOUNTS * BALANCE, "the restored books do not add up"

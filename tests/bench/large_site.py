@@ -1,7 +1,7 @@
 """A cluster with many keys, for `run --large`: how it is filled, kept, copied and watched.
 
-Key number n is a prefix and eight scattered hexadecimal digits. Its value is 100 to 1,000 bytes of
-text that gzip shrinks to about a half.
+Key number n is a prefix and eight scattered hexadecimal digits. Its value is text that gzip shrinks
+to about a half.
 """
 import dataclasses
 import functools
@@ -23,6 +23,7 @@ from systems import ROOT, quorate_cluster
 HOUR = 3600
 LINES = 2000  # of one batch
 STREAMS = 8  # batches under way at once
+VALUE_BYTES = [100, 1000]  # the shortest and the longest, unless --value-bytes has changed them
 NAMESPACES = [{"id": number, "name": name, "kind": kind, "timeout_ms": 30000}
               for number, (name, kind) in enumerate(
                   (("default", "mixed"), ("bank", "cas"), ("social", "crdt")), 1)]
@@ -35,7 +36,8 @@ def key(number: int, prefix: str = "user/") -> str:
 
 
 def value_bytes(number: int) -> int:
-    return 100 + number * 7919 % 901
+    least, most = VALUE_BYTES
+    return least + number * 7919 % (most - least + 1)
 
 
 @functools.cache
