@@ -26,6 +26,11 @@ ELSEWHERE = {"quo_cluster_state_unavailable_seconds", "quorate_backup_whole_time
 FIREWALL = """nft 'add table inet wall
 add chain inet wall in { type filter hook input priority 0; }
 add rule inet wall in iif eth0 tcp dport { 7101, 7201, 7443 } drop'"""
+# It closes a prefix as a restore does, because only then is there a metric of that.
+CLOSE = """curl --fail-with-body --cacert cluster-authority.pem \\
+    --oauth2-bearer "$(ssh root@10.0.0.1 quorate token add closer --operate)" \\
+    --json '{"command":"restore","after":0,"ranges":[{"namespace":"default","prefix":"ff"}]}' \\
+    https://10.0.0.1:7443/v1/cluster/closings/00000000000000ff:close"""
 
 
 @in_own_network(before=lambda: other_systems.require("prometheus", "nft"))
@@ -46,10 +51,12 @@ class Life(WithSsh):
 
         self.start_prometheus()
         self.await_down()
+        self.type(COMPUTER, CLOSE)
         self.type(2, "systemctl stop quorate-node")
         self.await_down("10.0.0.3:7443/node")
         self.type(0, "quorate put default/hinted value --level eventual")
         self.assert_all_metrics_exist()
+        self.type(0, "quorate namespace open default")
 
         self.machines[2].switch_off()
         options = re.findall("run quorate join ([^<]+) <", self.type(0, "quorate status", True))[0]
