@@ -146,8 +146,10 @@ class Removals(unittest.TestCase):
             status, said = self.run_it("add", "shop", "--kind", "cas")
             return "perhaps under the same name: node-3." not in said and (status, said)
 
-        self.assertEqual(wait_until(add_unless_too_early, 30, "node-3 confirms the removal"),
-                         (0, "Namespace shop is there."))
+        status, said = wait_until(add_unless_too_early, 30, "node-3 confirms the removal")
+        self.assertEqual(status, 0, said)
+        # A node that has just come back may also confirm the new map late.
+        self.assertRegex(said, r"^Namespace shop is there\.($| Not reached: node-[23]\. )")
         self.assertEqual(client.get("tea", namespace="shop").slug, "key-not-found")
         for path in ("/v1/kv/shop", "/v1/kv/shop/tea"):
             self.assertEqual(client.request("GET", f"{path}?snapshot={snapshot}").slug,
