@@ -5,6 +5,7 @@ bytes."""
 import time
 import unittest
 
+import stutter
 from cluster import ClusterTest, wait_until
 from operations.command import run_unattended
 
@@ -72,12 +73,14 @@ class Equality(DebtTest):
     def compare(self, *partitions):
         return run_unattended(self.cluster.proxies[0], "compare", *map(str, partitions))
 
+    @stutter.exempt("each of the 1,024 comparisons waits for the paused node, for minutes in all")
     def test_a_node_that_missed_writes_is_seen_to_differ_until_it_has_them(self):
         node = self.cluster.nodes[1]
         for i in range(KEYS):
             put = self.client.put(f"{self.prefix}{i}", b"old", "level=all&timeout=5s")
             self.assertEqual(put.status, 204, put)
-        self.assertEqual(self.compare()[0], 0, self.compare())
+        status, text = self.compare()
+        self.assertEqual(status, 0, text)
         answer = self.look(0)
         self.assertIs(answer["equal"], True)
         self.assertEqual({one["node"] for one in answer["groups"][0]["nodes"]},
