@@ -26,7 +26,7 @@ ELSEWHERE = {"quo_cluster_state_unavailable_seconds", "quorate_backup_whole_time
 FIREWALL = """nft 'add table inet wall
 add chain inet wall in { type filter hook input priority 0; }
 add rule inet wall in iif eth0 tcp dport { 7101, 7201, 7443 } drop'"""
-# It closes a prefix as a restore does, because only then is there a metric of that.
+# This closes a prefix as a restore does: quo_namespace_closed exists only while one is closed.
 CLOSE = """curl --fail-with-body --cacert cluster-authority.pem \\
     --oauth2-bearer "$(ssh root@10.0.0.1 quorate token add closer --operate)" \\
     --json '{"command":"restore","after":0,"ranges":[{"namespace":"default","prefix":"ff"}]}' \\

@@ -10,6 +10,7 @@ import urllib.parse
 from typing import Any
 from unittest import mock
 
+import stutter
 from clients import javascript
 from clients.javascript import quorate
 from cluster import PATIENCE, ClusterTest, wait_until
@@ -112,6 +113,7 @@ class Node(InNode, Python):
     pass
 
 
+@stutter.exempt("its only node has to take 700 entries within the grace of deletes")
 class PythonSealed(FollowerTest):
     options = {"nodes": 1, "node_settings": f"delete_grace_ms = {int(8000 * PATIENCE)};\n"
                                             "allow_short_delete_grace = true;\n"
