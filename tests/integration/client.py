@@ -62,6 +62,9 @@ class Client:
 
     def __init__(self, port, timeout, contract=CONTRACT, namespace="default", context=None):
         self.port, self.contract, self.namespace = port, contract, namespace
+        # On a busy machine this takes seconds, which must not pass between two requests of a test.
+        if contract:
+            contract.load()
         if context:
             self.connection = _SecureConnection("127.0.0.1", port, timeout=timeout,
                                                 context=context)
