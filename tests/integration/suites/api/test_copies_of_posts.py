@@ -160,13 +160,14 @@ class Copies(Posts):
 
 
 class Collected(Posts):
-    options = {"nodes": 1, "node_settings": "delete_grace_ms = 1500;\ncollect_every_ms = 200;\n"
-                                            "allow_short_delete_grace = true;"}
+    options = {"nodes": 1}
 
     def test_an_old_post_is_refused_and_its_edit_goes_only_to_those_that_have_it(self):
         path = self.post()
         self.copy(path, names=self.homes[:2])
         self.delete_copy(path, self.homes[0])
+        self.assertEqual(self.texts(), [[], ["first"], []])
+        self.cluster.shorten_grace(1.5)
         wait_until(lambda: self.copy(path, names=self.homes[:1]).status == 409, 60, "it is too old")
         answer = self.copy(path, names=self.homes[:2])
         self.assertEqual((answer.slug, self.entries(self.homes[0])), ("entry-too-old", []))

@@ -10,7 +10,6 @@ import urllib.parse
 from typing import Any
 from unittest import mock
 
-import stutter
 from clients import javascript
 from clients.javascript import quorate
 from cluster import PATIENCE, ClusterTest, wait_until
@@ -42,7 +41,7 @@ class FollowerTest(ClusterTest):
         self.path = f"/v1/timelines/social/{self.home}"
         self.follower = self.connect().follow_timeline("social", self.home)
         # A follower that has missed an entry would wait for it for good.
-        watchdog = threading.Timer(60 * PATIENCE, self.follower.close)
+        watchdog = threading.Timer(300 * PATIENCE, self.follower.close)
         watchdog.start()
         self.addCleanup(watchdog.cancel)
 
@@ -65,6 +64,13 @@ class FollowerTest(ClusterTest):
     def post(self, text: str) -> str:
         return str(self.q.post("social", self.prefix, text, []))
 
+    def post_far_apart(self) -> dict[str, str]:
+        posts = {}
+        for text in "oldest", "older", "old":
+            posts[text] = self.post(text)
+            self.append(230)
+        return posts
+
     def copy(self, text: str, post: str) -> None:
         self.q.post("social", self.prefix, text, [self.home], entry_id=post)
 
@@ -81,10 +87,7 @@ class InNode(FollowerTest):
 
 class Python(FollowerTest):
     def test_each_copy_comes_once_among_edits_and_deletes(self) -> None:
-        posts = {}
-        for text in "oldest", "older", "old":
-            posts[text] = self.post(text)
-            self.append(230)
+        posts = self.post_far_apart()
         ids = [entry.id for entry in self.q.entries("social", self.home)]
         for one in ids[-240:-220]:
             self.q.delete_entry("social", self.home, one)
@@ -113,20 +116,17 @@ class Node(InNode, Python):
     pass
 
 
-@stutter.exempt("its only node has to take 700 entries within the grace of deletes")
 class PythonSealed(FollowerTest):
-    options = {"nodes": 1, "node_settings": f"delete_grace_ms = {int(8000 * PATIENCE)};\n"
-                                            "allow_short_delete_grace = true;\n"
-                                            "collect_every_ms = 200;"}
-
     def test_entries_are_forgotten_only_after_a_last_look(self) -> None:
-        post = self.post("late")
-        self.append(700)
-        self.copy("late", post)
+        # One sweep may still come before the entries are sealed, and cannot reach all of these.
+        posts = self.post_far_apart()
+        for text, post in posts.items():
+            self.copy(text, post)
         newest = self.q.append("social", self.home, "newest")
+        self.cluster.shorten_grace(8 * PATIENCE)
         wait_until(lambda: (self.client.request("GET", f"{self.path}?level=quorum")
                             .json["complete-before"] or "") > newest, 60, "the entries are sealed")
-        self.expect("late", "newest")
+        self.expect(*posts, "newest")
         self.append(700)
 
 

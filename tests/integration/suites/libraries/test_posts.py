@@ -113,8 +113,7 @@ class Node(Python):
 
 
 class OldPosts(ClusterTest):
-    options = {"nodes": 1, "node_settings": "delete_grace_ms = 1500; collect_every_ms = 200;"
-                                            "allow_short_delete_grace = true;"}
+    options = {"nodes": 1}
 
     def connect(self, url):
         return self.enterContext(quorate.Quorate(url, timeout=60))
@@ -132,6 +131,7 @@ class OldPosts(ClusterTest):
         q = self.connect(f"http://127.0.0.1:{self.cluster.proxies[0].http_port}")
         post = q.post("social", "ada", "first", ["keeps", "hides"])
         q.delete_entry("social", "hides", post)
+        self.cluster.shorten_grace(1.5)
         wait_until(edit_and_repeat, 60, "the delete is collected")
         self.assertEqual([[entry.text for entry in q.entries("social", name)]
                           for name in ("keeps", "hides")], [["second"], []])
