@@ -178,14 +178,15 @@ class Beside(ClusterTest):
         self.assertGreaterEqual(after[0], before[0] + 1)
 
     def test_metrics_count_operations(self):
+        """At `strong`, the proxy's own reads of the cluster's state would count too."""
         def total():
             samples = parse_metrics(self.cluster.proxies[0].get("/metrics")[2].decode())
             return sum(value for labels, value in
                        samples.get("quo_request_duration_seconds_count", {}).items()
-                       if 'level="strong"' in labels)
+                       if 'level="eventual"' in labels)
         before = total()
         for _ in range(10):
-            self.client.get(self.prefix, "level=strong")
+            self.client.get(self.prefix, "level=eventual")
         self.assertEqual(total() - before, 10)
 
 
