@@ -47,13 +47,13 @@ class Tracing(ClusterTest):
             sleep(SLOW_SECONDS + 0.2)
         return answers[0]
 
-    def assert_traced(self, name, timing):
+    def assert_traced(self, name, timing, logged_node=None):
         waited_ms, node = NODE.search(timing).groups()
         self.assertIn(node, ("node-2", "node-3"))
         self.assertGreater(float(waited_ms), 1000 * SLOW_SECONDS / 2)
         line = wait_until(lambda: re.search(rf"event=http.slow request_id={name} .*",
                                             self.cluster.proxies[0].log()), 10, "it is logged")[0]
-        self.assertIn(f'waited_for="{node}"', line)
+        self.assertRegex(line, f'waited_for="{logged_node or node}"')
         self.assertNotIn(SECRET, line)
         return line
 
@@ -79,7 +79,10 @@ class Tracing(ClusterTest):
                       self.assert_traced("payment", answer.headers["server-timing"]))
         lines = [{**line, "timeout": "20s"} for line in payment(f"{SECRET}-2", 5)]
         answer = self.while_stalled(lambda: self.post(lines, **{"Request-Id": "batch"}))
-        self.assert_traced("batch", json.loads(answer.body.splitlines()[-1])["server-timing"])
+        # The log is about the first slow line, and the answer about the slowest. Each of them may
+        # have heard from another of the two paused nodes first.
+        self.assert_traced("batch", json.loads(answer.body.splitlines()[-1])["server-timing"],
+                           logged_node="node-[23]")
 
     def test_a_write_that_another_loop_runs_names_its_node(self):
         before = self.cluster.proxies[0].metric("quo_consensus_forwards_total")
