@@ -5,9 +5,10 @@ import json
 import re
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import stutter
-from cluster import ClusterTest, Threads, wait_until
+from cluster import ClusterTest, wait_until
 
 NODE = re.compile(r'node;dur=([\d.]+);desc="(.*)"')
 SECRET = "ada-lovelace"
@@ -40,12 +41,11 @@ class Tracing(ClusterTest):
 
     def while_stalled(self, send):
         """Node 1 answers at once, so the request has to wait for one of the others."""
-        answers = []
         sleep(1.1)  # The log takes one line a second.
-        with Threads(lambda _: (sleep(0.05), answers.append(send())), 1), \
-                self.cluster.paused(self.cluster.nodes[1:]):
+        with ThreadPoolExecutor() as pool, self.cluster.paused(self.cluster.nodes[1:]):
+            answer = pool.submit(send)
             sleep(SLOW_SECONDS + 0.2)
-        return answers[0]
+        return answer.result()
 
     def assert_traced(self, name, timing, logged_node=None):
         waited_ms, node = NODE.search(timing).groups()
