@@ -103,8 +103,10 @@ class MovingOver(LedgerTest):
                       self.is_counter(client, account) else "book"}
                      for account, by in amounts.items()]
             has_id = any(line["op"] == "book" for line in lines)
-            answer = transact(client, [{**marker, "op": "put", "value": ""} if step < 3 else
-                                       {**marker, "op": "check"}, *lines], name * has_id)
+            if step < 4:
+                lines.insert(0, {**marker, "op": "put", "value": ""} if step < 3 else
+                             {**marker, "op": "check"})
+            answer = transact(client, lines, name * has_id)
             if answer.status == 200 or answer.status in (412, 422) and \
                     client.get(marker["key"], "level=strong").status == 200:
                 return
@@ -114,6 +116,7 @@ class MovingOver(LedgerTest):
     def test_each_payment_counts_once_in_every_step(self) -> None:
         payments: list[tuple[str, dict[str, int]]] = []
         steps, in_use, numbers = [0, 0, 0], [0, 0, 0], itertools.count()
+        oldest = 0  # Earlier payments are not repeated.
 
         def run(number: int) -> None:
             client, draw = self.cluster.client(namespace="bank"), random.Random(number)
@@ -122,7 +125,7 @@ class MovingOver(LedgerTest):
                 payer, payee = draw.sample(range(4 + 2 * own), 2)
                 new = f"p{next(numbers)}", {f"{self.prefix}{payer}": -7, f"{self.prefix}{payee}": 7}
                 payments.append(new)
-                for name, amounts in new, draw.choice(payments):
+                for name, amounts in new, draw.choice(payments[oldest:]):
                     self.pay_as_in(own, client, name, amounts)
 
         def go_on(*programs: int) -> None:
@@ -140,9 +143,21 @@ class MovingOver(LedgerTest):
             self.assertEqual(self.ledger("move", "", "--prefix"), "0 counters moved\n")
             go_on(1, 3, 3)
             go_on(3, 3, 3)
+            count = len(payments)
+            for name, amounts in payments[:count]:
+                self.pay_as_in(3, self.client, name, amounts)
+            go_on(3, 3, 3)
+            # Step 4 has to wait until nobody repeats a payment that has a marker.
+            oldest = count
+            go_on(3, 4, 4)
+            go_on(4, 4, 4)
+            self.cluster.quorate("del", "--prefix", "bank/paid/")
+            for number in range(4):
+                self.assertEqual(self.client.get(f"{self.prefix}{number}").body, b"moved")
+                self.cluster.quorate("del", f"bank/{self.prefix}{number}")
+            go_on(4, 4, 4)
         wanted: dict[str, int] = {}
         for name, amounts in payments:
-            self.pay_as_in(3, self.client, name, amounts)
             for account, by in amounts.items():
                 wanted[account[len(self.prefix):]] = wanted.get(account[len(self.prefix):], 0) + by
         self.assertEqual(self.balances(), wanted)
