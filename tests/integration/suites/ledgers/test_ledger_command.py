@@ -245,6 +245,24 @@ class Bookings(LedgerTest):
         self.load(rows("b", "78"), *words)
         self.assertEqual(self.balances()["shop/May"], 113)
 
+    def test_a_correction_that_adds_an_earlier_payer_is_not_paid_again(self) -> None:
+        words = "--ledgers", "--journal", "none"
+        self.load(["1;bob;-100;May;", "1;shop;100;May;"], *words)
+        for bob in 100, 90:
+            self.load([f"1;ada;{bob - 110};May;", f"1;bob;{-bob};May;", "1;shop;110;May;"], *words,
+                      status=3)
+        self.assertEqual(self.balances(), {"bob": -100, "shop": 100})
+
+    def test_an_id_is_found_whichever_ledger_an_application_has_put_first(self) -> None:
+        words, amounts = ("--ledgers", "--journal", "none"), {"amy": -3, "zoe": -5, "shop": 8}
+        for number, first in enumerate(amounts, 1):
+            transact(self.client, [book(self.prefix + name, amounts[name], value="May") for name in
+                                   sorted(amounts, key=first.__ne__)], f"00{number}")
+            rows = [f"{number};{name};{by};May;" for name, by in amounts.items()]
+            self.assertIn(f"seems to be the booking 00{number}", self.load(rows, *words, status=1))
+            self.assertIn("have paid: 1 booking", self.load([f"00{row}" for row in rows], *words))
+        self.assertEqual(self.balances(), {name: 3 * by for name, by in amounts.items()})
+
     def test_the_id_of_a_payee_does_not_stop_another_payer(self) -> None:
         words = "--ledgers", "--journal", "none"
         self.load(["1;ada;-50;May;", "1;bob;50;May;"], *words)
