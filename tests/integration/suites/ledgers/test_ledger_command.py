@@ -253,11 +253,18 @@ class Bookings(LedgerTest):
                       status=3)
         self.assertEqual(self.balances(), {"bob": -100, "shop": 100})
 
+    def test_with_a_journal_no_correction_is_paid_again(self) -> None:
+        words = "--ledgers", "--journal", f"{self.prefix}journal"
+        self.load(["1;amy;-3;May;", "1;zoe;-5;May;", "1;shop;8;May;"], *words)
+        for by in 8, 9:
+            self.load([f"1;zoe;{-by};May;", f"1;shop;{by};May;"], *words, status=3)
+        self.assertEqual(self.balances(), {"amy": -3, "zoe": -5, "shop": 8, "journal": 0})
+
     def test_an_id_is_found_whichever_ledger_an_application_has_put_first(self) -> None:
         words, amounts = ("--ledgers", "--journal", "none"), {"amy": -3, "zoe": -5, "shop": 8}
         for number, first in enumerate(amounts, 1):
             transact(self.client, [book(self.prefix + name, amounts[name], value="May") for name in
-                                   sorted(amounts, key=first.__ne__)], f"00{number}")
+                                   (first, *sorted(amounts.keys() - {first}))], f"00{number}")
             rows = [f"{number};{name};{by};May;" for name, by in amounts.items()]
             self.assertIn(f"seems to be the booking 00{number}", self.load(rows, *words, status=1))
             self.assertIn("have paid: 1 booking", self.load([f"00{row}" for row in rows], *words))
